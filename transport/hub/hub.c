@@ -39,7 +39,7 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .ops = *ops,
                       .worker = worker,
                       .sources.deliver = hub_deliver,
-                      .client_max = UINT32_MAX,
+                      .clients.max = UINT32_MAX,
                       .inline_left = PUMP_BUDGET};
     hub_log_init(h, ops->feeds);
     bus_listen(h, BUS_RELAY, relay_heard);
@@ -52,20 +52,20 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
 
 void hub_deinit(struct hub *h)
 {
-    DUN_ASSERT(h->session_count == 0);
-    DUN_ASSERT(h->channels.count == 0);
+    DUN_ASSERT(h->sessions.count == 0);
+    DUN_ASSERT(h->channels.by_name.count == 0);
     broadcast_stop(h, DUN_E_UNREADY);
-    dun_map_deinit(&h->channels);
+    dun_map_deinit(&h->channels.by_name);
     dun_map_deinit(&h->relays);
     dun_map_deinit(&h->conflation.windows);
     wait_forget(h, NULL);
     replicated_deinit(&h->sources.replicated);
     tree_reader_deinit(&h->sources.trees);
-    dun_map_deinit(&h->requests);
-    dun_map_deinit(&h->lookups);
+    dun_map_deinit(&h->waits.requests);
+    dun_map_deinit(&h->lookups.by_channel);
     large_trim(&h->large);
     dun_blob_unref(h->parts_encoded.blob);
-    dun_free(h->pending);
+    dun_free(h->pending.slots);
     dun_buf_deinit(&h->replies);
     dun_buf_deinit(&h->scratch);
     dun_buf_deinit(&h->body);
@@ -89,7 +89,7 @@ void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms)
     h->now_us = now_us;
     h->now_ms = now_us / 1000;
     h->wall_ms = wall_ms;
-    if (h->wheel_s == 0) h->wheel_s = h->now_ms / 1000;
+    if (h->sessions.wheel_s == 0) h->sessions.wheel_s = h->now_ms / 1000;
 }
 
 void hub_tick(struct hub *h)
@@ -116,11 +116,12 @@ static bool send_barriers(struct hub *h)
     bool delayed = false;
     /* Without a majority, barriers wait until the peer is ready again. But a peer that serves only its
      * feeds refuses them at once if it sheds, so that the clients can go elsewhere. */
-    if ((h->waiting == 0 && !r->has_holds) || (h->stale && !(h->feeds_only && h->sheds)))
+    if ((h->waits.of_sessions == 0 && !r->has_holds) ||
+        (h->mode.stale && !(h->mode.feeds_only && h->mode.sheds)))
         return false;
     for (uint32_t g = 0; g < r->log.group_count; g++) {
         if (replicated_begin(r, g, h->now_ms)) {
-            dun_err e = h->serving ? pending_barrier(h, g) : DUN_E_UNREADY;
+            dun_err e = h->mode.serving ? pending_barrier(h, g) : DUN_E_UNREADY;
             if (e != DUN_OK) replicated_done(r, g, e);
         }
         delayed |= replicated_is_delayed(r, g);
@@ -174,16 +175,16 @@ void hub_fail_pending(struct hub *h, dun_err e)
 
 struct session *hub_dirty(struct hub *h)
 {
-    h->coalesce.written += !dun_slist_empty(&h->dirty);
-    return DUN_ITEM(dun_slist_pop(&h->dirty), struct session, in_dirty);
+    h->coalesce.written += !dun_slist_empty(&h->sessions.dirty);
+    return DUN_ITEM(dun_slist_pop(&h->sessions.dirty), struct session, in_dirty);
 }
 
 void hub_written(struct hub *h, uint64_t now_us)
 {
     if (coalesce_written(h, now_us)) return;
-    for (uint32_t i = 0; i < h->timed_count; i++)
-        counter_time(&h->counters, COUNTER_DELIVER, now_us - h->timed_us[i]);
-    h->timed_count = 0;
+    for (uint32_t i = 0; i < h->pending.timed_count; i++)
+        counter_time(&h->counters, COUNTER_DELIVER, now_us - h->pending.timed_us[i]);
+    h->pending.timed_count = 0;
 }
 
 /* ---- delivery ---- */
@@ -267,7 +268,7 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
 
 void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
 {
-    if (h->channels.count == 0) return;
+    if (h->channels.by_name.count == 0) return;
     for (uint32_t i = 0; i < count;)
         i += deliver(h, msgs + i, count - i);
     /* This comes back here with the aliases, which match no further pattern. */
@@ -410,9 +411,9 @@ bool hub_pump(struct hub *h)
     h->inline_left = PUMP_BUDGET;
     (void)tree_reader_work(&h->sources.trees, WALK_BUDGET);
     /* Each at most once a call, so that output is flushed between. */
-    const struct dun_slist_node *last = dun_slist_last(&h->lagging);
-    while (!dun_slist_empty(&h->lagging) && budget > 0) {
-        struct dun_slist_node *n = dun_slist_pop(&h->lagging);
+    const struct dun_slist_node *last = dun_slist_last(&h->sessions.lagging);
+    while (!dun_slist_empty(&h->sessions.lagging) && budget > 0) {
+        struct dun_slist_node *n = dun_slist_pop(&h->sessions.lagging);
         budget = serve(DUN_CONTAINER(n, struct session, in_lagging), budget);
         if (n == last) break;
     }
@@ -424,14 +425,14 @@ bool hub_pump(struct hub *h)
 static bool must_leave(const struct session *s)
 {
     const struct hub *h = s->hub;
-    if (!h->serving && !h->feeds_only) return true;
-    return s->unserved || sub_any_in(s, h->serving);
+    if (!h->mode.serving && !h->mode.feeds_only) return true;
+    return s->unserved || sub_any_in(s, h->mode.serving);
 }
 
 bool hub_dismiss(struct hub *h, uint32_t max)
 {
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
-        DUN_LIST_EACH_SAFE (s, &h->wheel[i], struct session, in_wheel) {
+        DUN_LIST_EACH_SAFE (s, &h->sessions.wheel[i], struct session, in_wheel) {
             if (!s->proto->client || s->phase != SESSION_OPEN || !must_leave(s)) continue;
             if (max-- == 0) return true;
             session_close(s, HUB_CLOSE_UNREADY);
@@ -445,14 +446,14 @@ bool hub_dismiss(struct hub *h, uint32_t max)
 static bool delays_stop(const struct session *s)
 {
     if (s->proto->client) return session_awaits_reply(s);
-    return s->pending_count > 0 || !s->hub->closing || !s->proto->idle(s);
+    return s->pending_count > 0 || !s->hub->mode.closing || !s->proto->idle(s);
 }
 
 bool hub_drain(struct hub *h, uint32_t max)
 {
     bool left = false;
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
-        DUN_LIST_EACH_SAFE (s, &h->wheel[i], struct session, in_wheel) {
+        DUN_LIST_EACH_SAFE (s, &h->sessions.wheel[i], struct session, in_wheel) {
             if (s->phase != SESSION_OPEN || (!s->proto->client && s->proto->idle == NULL)) continue;
             if (delays_stop(s)) {
                 left = true;

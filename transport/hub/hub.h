@@ -171,14 +171,8 @@ struct hub_options;
 struct pending;
 struct waiter;
 
-struct hub {
-    const struct hub_options *options;
-    const struct store *store;
-    struct hub_ops ops;
-    struct hub_hooks hooks;
-    void *hooks_ctx;
-    struct bus bus;
-    uint64_t now_ms, now_us, wall_ms;
+/* What the peer can serve at present. The worker sets it. */
+struct hub_mode {
     bool serving;    /* ready, or it was when it began to stop: clients may publish */
     bool stale;      /* not ready, but its clients go on reading the logs, which may be old */
     bool feeds_only; /* stale, but it takes clients for the feeds, which need no majority */
@@ -188,78 +182,129 @@ struct hub {
     bool refusing;   /* and new clients are refused by now */
     bool stopping;   /* for good: no new clients, and each HTTP response ends its connection */
     bool closing;    /* the stop's grace is over: clients are not read, idle connections end */
-    struct dun_prng prng;
-    uint64_t last_bytes;    /* of all hub_channel.last */
-    struct dun_ip bad_from; /* who sent the last wrong key or token */
-    uint8_t hash_key[16];
+};
 
-    struct dun_map channels;
-    size_t part_count; /* of these, the parts of patterns */
-    struct holds holds;
-    size_t reclaim_bucket;                  /* where hub_channel_tick() continues in `channels` */
+/* See session.c. */
+struct hub_sessions {
     struct dun_list wheel[HUB_WHEEL_SLOTS]; /* every session is in one slot */
     uint64_t wheel_s;                       /* slots up to this second are done */
     struct dun_slist dirty;   /* sessions with output or a state change for the worker */
-    struct coalesce coalesce; /* output that waits for more */
     struct dun_slist lagging; /* have a cursor that is behind; served in turn */
     struct dun_slist chunks;  /* free ones */
     uint32_t chunk_count;
-    uint32_t input_work;   /* charged to the session whose input runs; see session_charge() */
-    uint32_t inline_left;  /* messages that answers to subscribes may still hold in this turn */
-    struct dun_list flows; /* of recovering sessions; see flow.h */
-    uint32_t first_window; /* their first window in bytes; 0: there is no flow control */
+    uint32_t input_work;    /* charged to the session whose input runs; see session_charge() */
+    size_t held_bytes;      /* room that half-read input takes */
+    uint64_t unread_bytes;  /* unsent output of blocked sessions */
+    uint32_t blocked_count; /* of them */
+    uint32_t count;
+};
 
-    struct pending *pending;
-    uint32_t pending_cap, pending_free, pending_count;
-    struct pace pace;
-    uint8_t worker; /* goes into cookies */
+/* The sessions that have logged in; see session_settle(). */
+struct hub_clients {
+    uint32_t count;
+    uint32_t ending;         /* of these, the ones whose session is no longer open */
+    uint32_t max;            /* further clients are sent to other peers */
+    uint64_t refused;        /* these, and connections that the worker closed to make room */
+    atomic_uint *peer_count; /* of all workers; NULL: they have no common limit */
+    uint32_t peer_max;
+};
 
-    struct dun_slist broadcasts;         /* not yet published to all channels */
-    size_t broadcast_bytes;              /* memory that they take */
-    uint64_t bulk_bytes;                 /* bytes of their publishes in flight, */
-    uint32_t bulk_pending;               /* the number of these, also in pending_count, */
+/* See cursor/channel.c. */
+struct hub_channels {
+    struct dun_map by_name;
+    size_t part_count;     /* of these, the parts of patterns */
+    size_t reclaim_bucket; /* where hub_channel_tick() continues */
+    uint64_t last_bytes;   /* of all hub_channel.last */
+    uint64_t sub_count;
+};
+
+/* See publish/pending.c. */
+struct hub_pending {
+    struct pending *slots;
+    uint32_t cap, free, count;
+    uint64_t bulk_bytes;                 /* bytes of the broadcasts' publishes in flight, */
+    uint32_t bulk_pending;               /* the number of these, also in `count`, */
     uint32_t bulk_count[DUN_GROUPS_MAX]; /* and the number in each group */
+    uint64_t timed_us[HUB_TIMED_MAX]; /* publishes delivered since hub_written(), by their start */
+    uint32_t timed_count;
+};
+
+/* See publish/broadcast.h. */
+struct hub_broadcasts {
+    struct dun_slist queue; /* not yet published to all channels */
+    size_t bytes;
+};
+
+/* See publish/lookup.h. */
+struct hub_lookups {
+    struct dun_map by_channel;
+    size_t bytes; /* of the publishes that wait */
+};
+
+/* See log/wait.h. */
+struct hub_waits {
+    struct dun_list all;
+    struct dun_map requests; /* the waiters for a page, by its cookie */
+    uint64_t last_request;   /* the number in the last such cookie */
+    uint32_t of_sessions;    /* the number of waiters that have a session */
+};
+
+struct hub {
+    const struct hub_options *options;
+    const struct store *store;
+    struct hub_ops ops;
+    struct hub_hooks hooks;
+    void *hooks_ctx;
+    uint8_t worker; /* goes into cookies */
+    uint64_t now_ms, now_us, wall_ms;
+    struct hub_mode mode;
+    struct dun_prng prng;
+    uint8_t hash_key[16];
+    struct counters counters; /* any thread may read it */
 
     /* Of the event being worked on; empty between two. */
     struct dun_buf replies; /* to the client */
     struct dun_buf scratch; /* decoded strings of one command */
     struct dun_buf body;    /* one HTTP answer's body, or a token's claims */
 
-    struct dun_map relays;          /* see relay.h */
-    struct dun_rate_window relayed; /* bytes of long commands handed on, each second */
+    struct hub_sessions sessions;
+    struct hub_clients clients;
+    struct hub_moves moves;
+    struct dun_ip bad_from; /* who sent the last wrong key or token */
 
+    /* ---- publish/ ---- */
+    struct hub_pending pending;
+    struct pace pace;
+    struct hub_broadcasts broadcasts;
+    struct hub_lookups lookups;
+
+    /* ---- cursor/ ---- */
+    struct hub_channels channels;
+    struct holds holds;
+    struct coalesce coalesce; /* output that waits for more */
+    struct conflation conflation;
+    struct hub_parts_encoded parts_encoded;
+    uint32_t inline_left; /* messages that answers to subscribes may still hold in this turn */
+    uint64_t encoded;     /* times that a message was encoded */
+
+    /* ---- log/ ---- */
     struct hub_sources sources;
-    struct dun_list waiters; /* see wait.h */
-    struct dun_map requests; /* the waiters for a page, by its cookie */
-    uint64_t last_request;   /* the number in the last such cookie */
-    uint32_t waiting;        /* the number of waiters that have a session */
-    struct dun_map lookups;  /* channels for which publishes wait in quota.c */
-    size_t lookup_bytes;     /* the size of those publishes */
-
+    struct hub_waits waits;
     struct hub_backfills backfills;
     struct batches batches;
     struct dun_list round_retries; /* see round.h */
     uint32_t round_count;
-    struct conflation conflation;
-    struct large large;
-    struct hub_parts_encoded parts_encoded;
-    struct hub_moves moves;
-    struct dun_list forwarded; /* API calls that wait for another peer, the oldest first */
 
-    size_t held_bytes;      /* room that half-read input takes */
-    uint64_t unread_bytes;  /* unsent output of blocked sessions */
-    uint32_t blocked_count; /* of them */
-    uint32_t session_count, client_count;
-    uint32_t ending_count;     /* clients in client_count whose session is no longer open */
-    uint32_t client_max;       /* further clients are sent to other peers */
-    uint64_t refused;          /* these, and connections that the worker closed to make room */
-    atomic_uint *peer_clients; /* of all workers; NULL: they have no common limit */
-    uint32_t peer_client_max;
-    uint64_t sub_count;
-    uint64_t encoded;                 /* times that a message was encoded */
-    struct counters counters;         /* any thread may read it */
-    uint64_t timed_us[HUB_TIMED_MAX]; /* publishes delivered since hub_written(), by their start */
-    uint32_t timed_count;
+    /* ---- bus/ ---- */
+    struct bus bus;
+    struct dun_map relays;          /* see relay.h */
+    struct dun_rate_window relayed; /* bytes of long commands handed on, each second */
+    struct dun_list forwarded;      /* API calls that wait for another peer, the oldest first */
+
+    /* ---- conn/ ---- */
+    struct large large;
+    struct dun_list flows; /* of recovering sessions; see flow.h */
+    uint32_t first_window; /* their first window in bytes; 0: there is no flow control */
 };
 
 /* Borrows @options, @store and what @ops points to until hub_deinit(). */
@@ -316,7 +361,7 @@ void hub_tick(struct hub *h);
 bool hub_pump(struct hub *h);
 static inline bool hub_pump_due(const struct hub *h)
 {
-    return !dun_slist_empty(&h->lagging) || tree_reader_has_work(&h->sources.trees);
+    return !dun_slist_empty(&h->sessions.lagging) || tree_reader_has_work(&h->sources.trees);
 }
 /* Call this after all input was processed. Calls the flush hook, and starts the read barriers that
  * clients wait for. true: some work must wait; call again soon. */
@@ -372,7 +417,7 @@ struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *afte
 /* The channels that clients have subscribed to, which leaves out the parts of patterns. */
 static inline size_t hub_channel_count(const struct hub *h)
 {
-    return h->channels.count - h->part_count;
+    return h->channels.by_name.count - h->channels.part_count;
 }
 /* Finds the channel, or adds it for @s. Returns NULL if an edge's budget refuses that (budget.h). */
 struct hub_channel *hub_channel(const struct session *s, struct dun_slice channel,

@@ -5,8 +5,8 @@
 
 uint32_t move_waiting(const struct hub *h)
 {
-    DUN_ASSERT(h->ending_count + h->moves.chosen_count <= h->client_count);
-    return h->client_count - h->ending_count - h->moves.chosen_count;
+    DUN_ASSERT(h->clients.ending + h->moves.chosen_count <= h->clients.count);
+    return h->clients.count - h->clients.ending - h->moves.chosen_count;
 }
 
 /* Returns how many of @count are still to be chosen. */
@@ -28,7 +28,7 @@ bool move_clients(struct hub *h, uint32_t count, enum hub_close why)
 {
     /* Each call begins at another slot, or the clients that come back would be chosen again. */
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && count > 0; i++)
-        count = choose_in_slot(h, &h->wheel[h->moves.slot++ % HUB_WHEEL_SLOTS], count);
+        count = choose_in_slot(h, &h->sessions.wheel[h->moves.slot++ % HUB_WHEEL_SLOTS], count);
     DUN_LIST_EACH_SAFE (x, &h->moves.chosen, struct session_extra, in_chosen)
         if (!session_awaits_reply(x->owner)) session_close(x->owner, why);
     return h->moves.chosen_count > 0;

@@ -1,12 +1,12 @@
 /* transport/hub/session.c: input, deadlines and the end of one connection; session_out.c has its output.
  * (1) The chunks of `out` hold out_count blobs with out_bytes unsent bytes.
  * (2) A session is in exactly one slot of the wheel, the one of due_s.
- * (3) hub->held_bytes is the sum of in.cap, fragments.cap, backlog.cap and the inflaters.
- * (4) hub->unread_bytes is the sum of out_bytes of the hub->blocked_count blocked sessions.
+ * (3) hub->sessions.held_bytes is the sum of in.cap, fragments.cap, backlog.cap and the inflaters.
+ * (4) hub->sessions.unread_bytes is the sum of out_bytes of the hub->sessions.blocked_count blocked sessions.
  *     Output of other sessions leaves at the end of the turn.
  * (5) The buffers of the hub belong to the event that it works on. Between two events they are
  *     empty and keep at most HUB_BUFFER_KEEP bytes of room.
- * (6) hub->ending_count is the number of settled sessions that are not open.
+ * (6) hub->clients.ending is the number of settled sessions that are not open.
  * session_check() asserts all six. */
 #include "transport/hub/session.h"
 
@@ -85,7 +85,7 @@ void session_check(const struct hub *h)
     for (size_t i = 0; i < DUN_COUNT(buffers); i++)
         DUN_ASSERT(buffers[i]->len == 0 && buffers[i]->cap <= HUB_BUFFER_KEEP);
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
-        DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel) {
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel) {
             DUN_ASSERT(s->due_s % HUB_WHEEL_SLOTS == i);
             DUN_ASSERT(!s->held || s->phase != SESSION_FINISHING);
             session_out_check(s);
@@ -96,9 +96,9 @@ void session_check(const struct hub *h)
             unread += s->blocked ? s->out_bytes : 0;
         }
     }
-    DUN_ASSERT(sessions == h->session_count && blocked == h->blocked_count);
-    DUN_ASSERT(ending == h->ending_count);
-    DUN_ASSERT(held == h->held_bytes && unread == h->unread_bytes);
+    DUN_ASSERT(sessions == h->sessions.count && blocked == h->sessions.blocked_count);
+    DUN_ASSERT(ending == h->clients.ending);
+    DUN_ASSERT(held == h->sessions.held_bytes && unread == h->sessions.unread_bytes);
 }
 
 /* ---- what clients leave unread ---- */
@@ -110,18 +110,18 @@ static void block(struct session *s, bool blocked)
     s->blocked = blocked;
     s->stuck = 0;
     if (blocked) {
-        h->unread_bytes += s->out_bytes;
-        h->blocked_count++;
+        h->sessions.unread_bytes += s->out_bytes;
+        h->sessions.blocked_count++;
     } else {
-        h->unread_bytes -= s->out_bytes;
-        h->blocked_count--;
+        h->sessions.unread_bytes -= s->out_bytes;
+        h->sessions.blocked_count--;
     }
 }
 
 static uint64_t shed_above(struct hub *h, uint64_t bytes, uint64_t excess)
 {
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
-        DUN_LIST_EACH (s, &h->wheel[i], struct session, in_wheel) {
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], struct session, in_wheel) {
             if (excess == 0) return 0;
             if (!s->blocked || s->phase != SESSION_OPEN) continue;
             uint64_t own = session_own_bytes(s);
@@ -138,13 +138,13 @@ static uint64_t shed_above(struct hub *h, uint64_t bytes, uint64_t excess)
  * together. Then the ones with the most unread bytes have to go. */
 static void shed(struct hub *h)
 {
-    uint64_t unread = h->unread_bytes;
+    uint64_t unread = h->sessions.unread_bytes;
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && unread > HUB_UNREAD_MAX; i++)
-        DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel)
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel)
             if (s->blocked) unread -= s->out_bytes - session_own_bytes(s);
     if (unread <= HUB_UNREAD_MAX) return;
     uint64_t excess = unread - HUB_UNREAD_MAX;
-    uint64_t average = unread / h->blocked_count;
+    uint64_t average = unread / h->sessions.blocked_count;
     for (uint64_t times = 4; times > 0 && excess > 0; times /= 2)
         excess = shed_above(h, times * average, excess);
 }
@@ -152,7 +152,7 @@ static void shed(struct hub *h)
 static void drop_half_read(struct session *s)
 {
     if (half_read(s) == 0) return;
-    s->hub->held_bytes -= half_read(s);
+    s->hub->sessions.held_bytes -= half_read(s);
     dun_buf_deinit(&session_extra(s)->in);
     dun_buf_deinit(&session_extra(s)->fragments);
     dun_buf_deinit(&session_extra(s)->backlog);
@@ -171,11 +171,11 @@ static bool shed_half_read(struct hub *h, uint64_t since_s)
 {
     size_t most = 0;
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++)
-        DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel)
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel)
             if (may_shed(s, since_s) && half_read(s) > most) most = half_read(s);
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && most > 0; i++) {
-        DUN_LIST_EACH (s, &h->wheel[i], struct session, in_wheel) {
-            if (h->held_bytes <= HELD_LOW) return true;
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], struct session, in_wheel) {
+            if (h->sessions.held_bytes <= HELD_LOW) return true;
             if (!may_shed(s, since_s) || half_read(s) <= most / 2) continue;
             drop_half_read(s);
             session_abort(s);
@@ -188,9 +188,9 @@ static bool shed_half_read(struct hub *h, uint64_t since_s)
 static void bound_half_read(struct hub *h)
 {
     uint64_t now_s = session_now_s(h);
-    while (h->held_bytes > HUB_HELD_MAX && shed_half_read(h, now_s - HALF_PATIENCE_S))
+    while (h->sessions.held_bytes > HUB_HELD_MAX && shed_half_read(h, now_s - HALF_PATIENCE_S))
         ;
-    while (h->held_bytes > HUB_HELD_MAX && shed_half_read(h, now_s))
+    while (h->sessions.held_bytes > HUB_HELD_MAX && shed_half_read(h, now_s))
         ;
 }
 
@@ -198,12 +198,12 @@ static void bound_half_read(struct hub *h)
 
 static void wheel_insert(struct session *s)
 {
-    dun_list_prepend(&s->hub->wheel[s->due_s % HUB_WHEEL_SLOTS], &s->in_wheel);
+    dun_list_prepend(&s->hub->sessions.wheel[s->due_s % HUB_WHEEL_SLOTS], &s->in_wheel);
 }
 
 void session_arm(struct session *s, uint64_t at_s)
 {
-    uint64_t soonest = s->hub->wheel_s + 1;
+    uint64_t soonest = s->hub->sessions.wheel_s + 1;
     dun_list_remove(&s->in_wheel);
     s->due_s = (uint32_t)(at_s > soonest ? at_s : soonest);
     wheel_insert(s);
@@ -241,16 +241,17 @@ void session_tick(struct hub *h)
 {
     uint64_t now_s = session_now_s(h);
     shed(h);
-    if (h->wheel_s + HUB_WHEEL_SLOTS < now_s) h->wheel_s = now_s - HUB_WHEEL_SLOTS;
-    while (h->wheel_s < now_s) {
-        h->wheel_s++;
+    if (h->sessions.wheel_s + HUB_WHEEL_SLOTS < now_s)
+        h->sessions.wheel_s = now_s - HUB_WHEEL_SLOTS;
+    while (h->sessions.wheel_s < now_s) {
+        h->sessions.wheel_s++;
         struct dun_list slot = {0};
-        dun_list_splice(&slot, &h->wheel[h->wheel_s % HUB_WHEEL_SLOTS]);
+        dun_list_splice(&slot, &h->sessions.wheel[h->sessions.wheel_s % HUB_WHEEL_SLOTS]);
         while (!dun_list_empty(&slot)) {
             struct session *s = DUN_CONTAINER(dun_list_pop(&slot), struct session, in_wheel);
-            bool due = s->due_s <= h->wheel_s;
+            bool due = s->due_s <= h->sessions.wheel_s;
             /* This deadline holds unless the protocol sets another. */
-            if (due) s->due_s = (uint32_t)h->wheel_s + HUB_WHEEL_SLOTS;
+            if (due) s->due_s = (uint32_t)h->sessions.wheel_s + HUB_WHEEL_SLOTS;
             wheel_insert(s);
             if (!due) continue;
             if (s->phase == SESSION_OPEN)
@@ -270,7 +271,7 @@ void session_init(struct session *s, struct hub *h, const struct protocol *first
 {
     *s = (struct session){
         .hub = h, .proto = first, .extra = &session_no_extra, .phase = SESSION_OPEN};
-    h->session_count++;
+    h->sessions.count++;
     session_arm(s, session_now_s(h) + h->options->stale_s);
 }
 
@@ -307,11 +308,11 @@ static void give_user_share(struct session *s)
 
 void session_settle(struct session *s)
 {
-    DUN_ASSERT(!s->settled && s->hub->client_count < s->hub->client_max);
+    DUN_ASSERT(!s->settled && s->hub->clients.count < s->hub->clients.max);
     s->settled = true;
-    s->hub->client_count++; /* session_deinit counts it out */
-    s->hub->ending_count += s->phase != SESSION_OPEN;
-    if (s->hub->peer_clients != NULL) atomic_fetch_add(s->hub->peer_clients, 1);
+    s->hub->clients.count++; /* session_deinit counts it out */
+    s->hub->clients.ending += s->phase != SESSION_OPEN;
+    if (s->hub->clients.peer_count != NULL) atomic_fetch_add(s->hub->clients.peer_count, 1);
     if (s->hub->hooks.session_settled != NULL) s->hub->hooks.session_settled(s);
 }
 
@@ -338,9 +339,9 @@ void session_deinit(struct session *s)
     give_user_share(s);
     cancel_backend(s);
     forget_choice(s);
-    if (s->settled) h->client_count--;
-    if (s->settled && s->phase != SESSION_OPEN) h->ending_count--;
-    if (s->settled && h->peer_clients != NULL) atomic_fetch_sub(h->peer_clients, 1);
+    if (s->settled) h->clients.count--;
+    if (s->settled && s->phase != SESSION_OPEN) h->clients.ending--;
+    if (s->settled && h->clients.peer_count != NULL) atomic_fetch_sub(h->clients.peer_count, 1);
     while (sub_first(s) !=
            NULL) /* before the protocol's state: it identifies the client that leaves */
         sub_destroy(sub_first(s));
@@ -350,18 +351,18 @@ void session_deinit(struct session *s)
     flow_end(s);
     pace_release(s);
     dun_list_remove(&s->in_wheel);
-    if (dun_slist_linked(&s->in_dirty)) dun_slist_remove(&h->dirty, &s->in_dirty);
+    if (dun_slist_linked(&s->in_dirty)) dun_slist_remove(&h->sessions.dirty, &s->in_dirty);
     session_out_consume(s, s->out_bytes);
     block(s, false);
     drop_half_read(s);
     free_extra(s);
-    DUN_ASSERT(dun_slist_empty(&s->out) && h->session_count > 0);
-    h->session_count--;
+    DUN_ASSERT(dun_slist_empty(&s->out) && h->sessions.count > 0);
+    h->sessions.count--;
 }
 
 static void end_phase(struct session *s, enum session_phase next)
 {
-    s->hub->ending_count += s->settled && s->phase == SESSION_OPEN;
+    s->hub->clients.ending += s->settled && s->phase == SESSION_OPEN;
     s->phase = (uint8_t)next;
     forget_choice(s);
 }
@@ -398,7 +399,7 @@ bool session_awaits_reply(const struct session *s)
 {
     if (s->pending_count > 0) return true;
     /* A publish may wait for the backend, or for a position, before it is pending. */
-    return s->hub->serving && (session_in_flight(s) > 0 || session_busy(s));
+    return s->hub->mode.serving && (session_in_flight(s) > 0 || session_busy(s));
 }
 
 bool session_owes(const struct session *s)
@@ -414,7 +415,7 @@ bool session_wants_read(struct session *s)
     if (s->phase != SESSION_OPEN) return s->phase == SESSION_FINISHING;
     if (s->held || session_out_full(s) || pace_is_paused(s)) return false;
     /* A client that never pauses would always have a publish in flight, and never be closed. */
-    if ((s->hub->closing && s->proto->client) || is_chosen(s)) return false;
+    if ((s->hub->mode.closing && s->proto->client) || is_chosen(s)) return false;
     return s->proto->wants_read == NULL || s->proto->wants_read(s);
 }
 
@@ -476,15 +477,16 @@ void session_receive(struct session *s, uint8_t *data, size_t len)
 {
     struct hub *h = s->hub;
     if (s->phase != SESSION_OPEN) return; /* its end is on the way, so nothing it sends matters */
-    uint32_t outer_work = h->input_work;  /* one session's input may resume another session */
-    h->input_work = 0;
-    h->held_bytes -= half_read(s);
+    uint32_t outer_work =
+        h->sessions.input_work; /* one session's input may resume another session */
+    h->sessions.input_work = 0;
+    h->sessions.held_bytes -= half_read(s);
     receive(s, data, len);
-    h->held_bytes += half_read(s);
+    h->sessions.held_bytes += half_read(s);
     bool unfinished = s->phase == SESSION_OPEN && has_input(s);
     s->yielded = unfinished && session_must_yield(s);
     s->held = s->yielded || (unfinished && session_out_full(s));
-    h->input_work = outer_work;
+    h->sessions.input_work = outer_work;
     if (s->yielded) {
         session_extra(s)->paused_s = (uint32_t)session_now_s(h); /* a pong may still be unread */
         session_mark_dirty(s); /* the worker then queues it for another turn */
@@ -521,9 +523,9 @@ void session_post(struct session *s, struct dun_slice commands)
     DUN_ASSERT(!s->in_input);
     if (s->extra->backlog.len + commands.len > posted_max(s)) session_close(s, HUB_CLOSE_FLOOD);
     if (s->phase != SESSION_OPEN) return;
-    h->held_bytes -= half_read(s);
+    h->sessions.held_bytes -= half_read(s);
     dun_buf_slice(&session_extra(s)->backlog, commands);
-    h->held_bytes += half_read(s);
+    h->sessions.held_bytes += half_read(s);
     session_wake(s);
     bound_half_read(h);
 }

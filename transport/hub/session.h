@@ -144,7 +144,7 @@ void session_receive(struct session *s, uint8_t *data, size_t len);
  * bounded. Source: Choudhury, Hahne, Dynamic Queue Length Thresholds (1998). */
 static inline uint32_t session_out_room(const struct session *s, uint32_t max)
 {
-    uint64_t unread = s->hub->unread_bytes;
+    uint64_t unread = s->hub->sessions.unread_bytes;
     uint64_t left = unread < HUB_UNREAD_MAX ? HUB_UNREAD_MAX - unread : 0;
     uint64_t share = left / HUB_UNREAD_SHARE;
     if (share < HUB_UNREAD_MIN) share = HUB_UNREAD_MIN;
@@ -159,14 +159,14 @@ static inline bool session_out_full(const struct session *s)
 /* Charges @work to the current turn of @s. A turn is one call of session_receive(). */
 static inline void session_charge(struct session *s, size_t work)
 {
-    size_t sum = s->hub->input_work + work;
-    s->hub->input_work = sum < WORK_TURN ? (uint32_t)sum : WORK_TURN;
+    size_t sum = s->hub->sessions.input_work + work;
+    s->hub->sessions.input_work = sum < WORK_TURN ? (uint32_t)sum : WORK_TURN;
 }
 /* Whether the turn has used up its budget. A protocol checks this between two frames, commands or
  * requests, and leaves the rest of its input for a later turn, after other connections. */
 static inline bool session_must_yield(const struct session *s)
 {
-    return s->hub->input_work >= (s->settled ? WORK_TURN : WORK_TURN_UNAUTHENTICATED);
+    return s->hub->sessions.input_work >= (s->settled ? WORK_TURN : WORK_TURN_UNAUTHENTICATED);
 }
 /* May the worker read from the client? */
 bool session_wants_read(struct session *s);
@@ -217,8 +217,9 @@ static inline bool session_unread(const struct session *s)
  * each take the peer's last place. */
 static inline bool hub_full(const struct hub *h)
 {
-    return h->client_count >= h->client_max ||
-           (h->peer_clients != NULL && atomic_load(h->peer_clients) >= h->peer_client_max);
+    return h->clients.count >= h->clients.max ||
+           (h->clients.peer_count != NULL &&
+            atomic_load(h->clients.peer_count) >= h->clients.peer_max);
 }
 /* Counts a wrong key or token of the client in COUNTER_BAD_KEYS or COUNTER_BAD_TOKENS. */
 static inline void session_bad_secret(struct session *s, enum counter which)

@@ -71,7 +71,8 @@ static void on_tick(uv_timer_t *t)
     stop_poll_tick(&a->hub);
     api_drain_tick(&a->hub);
     sampler_tick(&a->ops.l->sampler, a->hub.now_ms);
-    a->accept.refused_told = a->hub.refused; /* that one made room for another is no fault */
+    a->accept.refused_told =
+        a->hub.clients.refused; /* that one made room for another is no fault */
     accept_tick(&a->accept);
 }
 
@@ -145,7 +146,7 @@ struct admin_loop *admin_loop_create(struct loop *l, int fd)
     view_listen(&a->hub);
     stop_poll_listen(&a->hub);
     api_drain_listen(&a->hub);
-    a->hub.serving = true; /* connections may stay open between two requests */
+    a->hub.mode.serving = true; /* connections may stay open between two requests */
     a->quota = (struct addr_quota){
         .conn_max = ADMIN_CONNS_MAX, .rate = 1, .trusted = &everyone, .trusted_count = 1};
     addr_quota_init(&a->quota);

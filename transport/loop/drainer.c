@@ -80,8 +80,8 @@ bool drainer_step(struct drainer *d, struct hub *h)
     uint32_t count = drain_take(&d->drain, h->worker, move_waiting(h), now_ms);
     struct drain_status st = drain_status(&d->drain, now_ms);
     pthread_mutex_unlock(&d->lock);
-    h->draining = st.mode != DRAIN_NONE;
-    h->refusing = st.refuses;
+    h->mode.draining = st.mode != DRAIN_NONE;
+    h->mode.refusing = st.refuses;
     bool replies_due =
         move_clients(h, count, st.mode == DRAIN_FOR_STOP ? HUB_CLOSE_SHUTDOWN : HUB_CLOSE_MOVED);
     /* The step after the last client also tells the other workers that this one has none. */

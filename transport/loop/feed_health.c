@@ -73,7 +73,7 @@ static bool find_relayed(const struct hub *h, const struct hub_status *st, struc
 
 static bool follow_reading(struct feed_health *f, const struct hub *h, struct hub_reading now)
 {
-    if (h->serving || now.failing < f->failing) f->failing = now.failing;
+    if (h->mode.serving || now.failing < f->failing) f->failing = now.failing;
     return now.logs > 0 && now.failing <= f->failing;
 }
 

@@ -217,7 +217,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     for (uint32_t i = 0; i < c->workers; i++)
         l->workers[i] = worker_create(l, i, fds[i], conn_max);
     for (uint32_t i = 0; i < c->workers; i++)
-        l->clients_max += l->hubs[i]->client_max;
+        l->clients_max += l->hubs[i]->clients.max;
     if (c->connection_limit != 0 && c->connection_limit < l->clients_max)
         l->clients_max = c->connection_limit;
     process_init(&l->process);

@@ -78,18 +78,18 @@ static void count(struct worker *w)
     struct hub *h = &w->hub;
     struct counters *c = &h->counters;
     worker_ops_count_bad(&w->ops, h);
-    counter_set(c, COUNTER_CLIENTS, h->client_count);
-    counter_set(c, COUNTER_SUBSCRIPTIONS, h->sub_count);
+    counter_set(c, COUNTER_CLIENTS, h->clients.count);
+    counter_set(c, COUNTER_SUBSCRIPTIONS, h->channels.sub_count);
     counter_set(c, COUNTER_CHANNELS, hub_channel_count(h));
     struct pattern_logs_stats patterns = pattern_logs_stats(h->sources.trees.patterns);
     counter_set(c, COUNTER_PATTERNS, patterns.open);
     counter_set(c, COUNTER_PATTERN_BYTES, patterns.bytes);
     counter_set(c, COUNTER_PATTERN_MATCHES, patterns.matches);
     counter_set(c, COUNTER_WALKS, h->sources.trees.walks);
-    counter_set(c, COUNTER_UNREAD_BYTES, h->unread_bytes);
+    counter_set(c, COUNTER_UNREAD_BYTES, h->sessions.unread_bytes);
     counter_set(c, COUNTER_ACCEPTED, w->conns.opened);
     counter_set(c, COUNTER_ARRIVING, w->conns.waiting_count);
-    counter_set(c, COUNTER_REFUSED, h->refused + w->accept.refused);
+    counter_set(c, COUNTER_REFUSED, h->clients.refused + w->accept.refused);
 }
 
 static dun_err take_address(void *ctx, struct session *s, bool connects)
@@ -135,7 +135,8 @@ static void serve(struct worker *w)
     take_inbox(w);
     if (w->stopping) return;
     /* A client may have been told by /readyz, before this worker's next tick. */
-    if (w->hub.starved && !w->draining && !atomic_load(&w->l->feed_health.starved)) follow_feeds(w);
+    if (w->hub.mode.starved && !w->draining && !atomic_load(&w->l->feed_health.starved))
+        follow_feeds(w);
     submit(w); /* after the answers, which let paused input go on */
     release_batches(w);
     conns_write(&w->conns);
@@ -148,7 +149,7 @@ static void serve(struct worker *w)
  * been told by /readyz, and be here already. */
 static bool serves_soon(const struct worker *w)
 {
-    return !w->hub.serving && atomic_load(&w->l->service) == NODE_SERVES;
+    return !w->hub.mode.serving && atomic_load(&w->l->service) == NODE_SERVES;
 }
 
 /* Logs and connections take turns. Among connections, those that are here go before newcomers, so
@@ -237,7 +238,8 @@ static void on_tick(uv_timer_t *t)
     accept_tick(&w->accept);
     conns_tick(&w->conns);
     api_drain_tick(&w->hub);
-    if (w->hub.draining) on_move(&w->move); /* a client may have logged in since the last step */
+    if (w->hub.mode.draining)
+        on_move(&w->move); /* a client may have logged in since the last step */
     if (w->index == 0) send_report(w);
     if (w->hub.ops.feeds != NULL && !w->draining) follow_feeds(w);
     if (w->tickets.tls != NULL) tickets_tick(&w->tickets);
@@ -261,8 +263,8 @@ static void on_unready(uv_timer_t *t)
 {
     struct worker *w = t->data;
     conns_time(&w->conns);
-    bool left = w->hub.sheds && hub_dismiss(&w->hub, w->drain_each);
-    bool open = w->hub.serving || w->hub.feeds_only;
+    bool left = w->hub.mode.sheds && hub_dismiss(&w->hub, w->drain_each);
+    bool open = w->hub.mode.serving || w->hub.mode.feeds_only;
     if (open || w->hub.now_ms - w->unready_ms >= SHUT_MS) set_open(w, open);
     if (!left && w->accept.open == open) uv_timer_stop(t);
 }
@@ -270,7 +272,7 @@ static void on_unready(uv_timer_t *t)
 static void begin_sweep(struct worker *w)
 {
     uint32_t steps = w->service == NODE_SHEDS_SLOWLY ? 2 * DRAIN_STEPS : DRAIN_STEPS;
-    w->drain_each = w->hub.client_count / steps + 1;
+    w->drain_each = w->hub.clients.count / steps + 1;
     w->swept_ms = w->hub.now_ms;
     uv_timer_start(&w->unready, on_unready, 0, DRAIN_STEP_MS);
 }
@@ -279,11 +281,11 @@ static void begin_sweep(struct worker *w)
 static bool take_feed_health(struct worker *w)
 {
     struct hub *h = &w->hub;
-    bool was_starved = h->starved, was_feeds_only = h->feeds_only;
-    h->starved = atomic_load(&w->l->feed_health.starved);
-    h->feeds_only = h->stale && atomic_load(&w->l->feed_health.works);
-    h->sheds = h->serving ? h->starved : w->service != NODE_KEEPS;
-    return h->starved != was_starved || h->feeds_only != was_feeds_only;
+    bool was_starved = h->mode.starved, was_feeds_only = h->mode.feeds_only;
+    h->mode.starved = atomic_load(&w->l->feed_health.starved);
+    h->mode.feeds_only = h->mode.stale && atomic_load(&w->l->feed_health.works);
+    h->mode.sheds = h->mode.serving ? h->mode.starved : w->service != NODE_KEEPS;
+    return h->mode.starved != was_starved || h->mode.feeds_only != was_feeds_only;
 }
 
 /* A peer that serves one kind of channels takes new clients, and these may ask for the other. */
@@ -292,7 +294,7 @@ static void follow_feeds(struct worker *w)
     const struct hub *h = &w->hub;
     bool changed = take_feed_health(w);
     bool due = w->service != NODE_SHEDS_SLOWLY || h->now_ms - w->swept_ms >= SWEEP_MS;
-    bool partial = h->sheds && (h->feeds_only || h->serving);
+    bool partial = h->mode.sheds && (h->mode.feeds_only || h->mode.serving);
     if (changed || (partial && due && !uv_is_active((uv_handle_t *)&w->unready))) begin_sweep(w);
 }
 
@@ -308,12 +310,12 @@ static void resync_all(struct worker *w)
 static void set_service(struct worker *w, enum node_service service)
 {
     if (w->draining) return;
-    if (w->hub.serving) w->unready_ms = w->hub.now_ms;
+    if (w->hub.mode.serving) w->unready_ms = w->hub.now_ms;
     /* The logs could not be read, so cursors that were behind have stood still. */
-    if (w->service == NODE_STARTS && w->hub.sub_count > 0) resync_all(w);
+    if (w->service == NODE_STARTS && w->hub.channels.sub_count > 0) resync_all(w);
     w->service = service;
-    w->hub.serving = service == NODE_SERVES;
-    w->hub.stale = service != NODE_SERVES && service != NODE_STARTS;
+    w->hub.mode.serving = service == NODE_SERVES;
+    w->hub.mode.stale = service != NODE_SERVES && service != NODE_STARTS;
     take_feed_health(w);
     if (service == NODE_SERVES) {
         uv_timer_stop(&w->unready);
@@ -329,8 +331,8 @@ static void on_drain(uv_timer_t *t)
 {
     struct worker *w = t->data;
     conns_time(&w->conns);
-    w->hub.closing = w->hub.now_ms - w->drain_ms >= DRAIN_GRACE_MS;
-    if (hub_drain(&w->hub, w->drain_each) || w->hub.pending_count > 0 || w->drained) return;
+    w->hub.mode.closing = w->hub.now_ms - w->drain_ms >= DRAIN_GRACE_MS;
+    if (hub_drain(&w->hub, w->drain_each) || w->hub.pending.count > 0 || w->drained) return;
     w->drained = true;
     mail_force_core(&w->l->mail, (struct inbox_item){.type = CORE_DRAINED});
 }
@@ -341,11 +343,11 @@ static void begin_drain(struct worker *w)
     uv_timer_stop(&w->unready);
     /* It takes no new clients, and sends its own away over time. Until then it serves them: if it
      * loses the majority meanwhile, the node refuses their publishes. */
-    w->hub.stopping = true;
+    w->hub.mode.stopping = true;
     w->drain_ms = w->hub.now_ms;
     accept_queued(&w->accept);
     accept_stop(&w->accept);
-    w->drain_each = w->hub.client_count / DRAIN_STEPS + 1;
+    w->drain_each = w->hub.clients.count / DRAIN_STEPS + 1;
     uv_timer_start(&w->drain, on_drain, 0, DRAIN_STEP_MS);
 }
 
@@ -354,7 +356,7 @@ static void say_goodbye(struct worker *w)
 {
     conns_time(&w->conns);
     hub_fail_pending(&w->hub, DUN_E_TIMEOUT);
-    w->hub.closing = true;
+    w->hub.mode.closing = true;
     (void)hub_drain(&w->hub, UINT32_MAX); /* only unfinished HTTP requests are left */
     submit(w);
     conns_write(&w->conns);
@@ -364,7 +366,7 @@ static void end(struct worker *w)
 {
     w->stopping = true;
     accept_stop(&w->accept);
-    w->hub.serving = w->hub.feeds_only = false;
+    w->hub.mode.serving = w->hub.mode.feeds_only = false;
     say_goodbye(w);
     uv_close((uv_handle_t *)&w->prepare, NULL);
     uv_close((uv_handle_t *)&w->spin, NULL);
@@ -497,10 +499,10 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     if (index == 0) stop_poll_serve(&w->hub);
     api_drain_listen(&w->hub);
     uint32_t for_guests = conn_max / GUESTS_SHARE;
-    w->hub.client_max =
+    w->hub.clients.max =
         conn_max - (for_guests > WORKER_GUESTS_MIN ? for_guests : WORKER_GUESTS_MIN);
-    w->hub.peer_client_max = lc->connection_limit;
-    if (lc->connection_limit != 0) w->hub.peer_clients = &l->clients;
+    w->hub.clients.peer_max = lc->connection_limit;
+    if (lc->connection_limit != 0) w->hub.clients.peer_count = &l->clients;
     w->conns.uv = &w->uv;
     w->conns.hub = &w->hub;
     w->conns.quota = &l->addrs;

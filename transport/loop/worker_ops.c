@@ -245,10 +245,10 @@ void worker_ops_count_bad(struct worker_ops *o, const struct hub *h)
 
 _Static_assert((int)STATUS_REPORT_MAX <= (int)REPORTS_TEXT_MAX, "the other peers keep our report");
 
-void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const struct verdict *v)
+void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const struct health *v)
 {
     struct hub_status st;
-    struct verdict own = {0};
+    struct health own = {0};
     struct dun_buf text = {0};
     ops_status(o, &st);
     o->edges.other_key_ms = o->l->link.other_key_ms;
@@ -259,7 +259,7 @@ void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const str
     status_write_edges(&o->edges, v != NULL ? v : &own, &text);
     reports_put(&o->l->reports, STATUS_OF_EDGES, dun_buf_view(&text), dun_clock_mono_ms());
     dun_buf_deinit(&text);
-    verdict_deinit(&own);
+    health_deinit(&own);
 }
 
 void worker_ops_deinit(struct worker_ops *o)

@@ -34,7 +34,7 @@ void worker_ops_receive(struct worker_ops *o, struct hub *h, const struct inbox_
 void worker_ops_count_bad(struct worker_ops *o, const struct hub *h);
 /* Renews what this peer's report says of the edges. One thread calls it once a second: the admin
  * listener, with its last verdict @v, or without that the first worker, with NULL. */
-void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const struct verdict *v);
+void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const struct health *v);
 /* Between two turns: no status from before is read any more. */
 void worker_ops_end_turn(struct worker_ops *o);
 void worker_ops_deinit(struct worker_ops *o); /* after the hub, which uses the settings */

@@ -188,7 +188,7 @@ void accept_queued(struct accept *a)
 
 void accept_tick(struct accept *a)
 {
-    uint64_t refused = a->conns->hub->refused;
+    uint64_t refused = a->conns->hub->clients.refused;
     if (refused > a->refused_told)
         log_refusal(a, "too many connections; raise the limit on open files", NULL);
     a->refused_told = refused;

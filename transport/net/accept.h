@@ -25,7 +25,7 @@ struct accept {
     uint32_t by_ip; /* threads that share the addresses, see listen_by_ip(); 0: by port too */
     bool open;
     uint64_t refused;      /* since the start */
-    uint64_t refused_told; /* of hub.refused, at the last accept_tick() */
+    uint64_t refused_told; /* of hub.clients.refused, at the last accept_tick() */
     struct dun_log_throttle refusal_log;
 };
 

@@ -360,7 +360,7 @@ dun_err conns_open(struct conns *cs, struct stream stream, const struct protocol
 {
     if (cs->count >= cs->max) {
         if (!make_room(cs)) return DUN_E_FULL;
-        cs->hub->refused++;
+        cs->hub->clients.refused++;
     }
     struct conn *c = dun_calloc(1, sizeof *c);
     c->all = cs;

@@ -305,7 +305,7 @@ static void keep(struct hub *h)
         stop_keeping(h);
         return;
     }
-    bool ready = h->serving && !h->stopping;
+    bool ready = h->mode.serving && !h->mode.stopping;
     all->ready_ticks = ready ? all->ready_ticks + 1 : 0;
     bool whole = all->ready_ticks >= SETTLE_TICKS;
     if (whole) all->takes_over = false;

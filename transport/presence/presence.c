@@ -134,7 +134,7 @@ static void on_deinit(struct hub *h)
 
 void presence_attach(struct hub *h)
 {
-    DUN_ASSERT(h->hooks_ctx == NULL && h->session_count == 0);
+    DUN_ASSERT(h->hooks_ctx == NULL && h->sessions.count == 0);
     h->hooks_ctx = dun_calloc(1, sizeof(struct presence));
     h->hooks = (struct hub_hooks){.subscribed = on_subscribed,
                                   .unsubscribed = on_unsubscribed,

@@ -113,7 +113,8 @@ static void list_channels(const struct hub *h, struct dun_slice pattern, struct 
 {
     uint8_t bytes[DUN_CHANNEL_MAX];
     struct dun_slice unescaped = unescape_pattern(pattern, bytes);
-    for (const struct dun_map_node *n = NULL; (n = dun_map_next(&h->channels, n)) != NULL;) {
+    for (const struct dun_map_node *n = NULL;
+         (n = dun_map_next(&h->channels.by_name, n)) != NULL;) {
         const struct hub_channel *c = DUN_CONTAINER(n, const struct hub_channel, node);
         struct dun_slice name = hub_channel_name(c);
         if (c->is_part) continue;
@@ -178,7 +179,7 @@ static void list_connections(const struct hub *h, struct dun_slice subject, stru
     for (const struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
         if (!list_connection(sub->owner, l)) return;
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && channel.len == 0; i++)
-        DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel)
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel)
             if (!list_connection(s, l)) return;
 }
 
@@ -187,7 +188,7 @@ static uint32_t count_connections(const struct hub *h, struct dun_slice subject)
 {
     struct dun_slice user = subject, channel = dun_slice_take(&user, '\0');
     if (user.len > 0) return client_index_count(h, user);
-    if (channel.len == 0) return h->session_count;
+    if (channel.len == 0) return h->sessions.count;
     const struct hub_channel *c = hub_find(h, channel);
     return c == NULL ? 0 : c->sub_count;
 }
@@ -310,10 +311,10 @@ static void tell_info(const struct hub *h, struct dun_slice key, query_local_emi
     struct distinct users = {0};
     h->ops.status(h->ops.ctx, &st);
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++)
-        DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel)
+        DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel)
             if (s->settled && s->proto->identify != NULL) add_user(&users, s, key);
-    struct query_part part = {.client_count = h->client_count,
-                              .sub_count = h->sub_count,
+    struct query_part part = {.client_count = h->clients.count,
+                              .sub_count = h->channels.sub_count,
                               .channel_count = hub_channel_count(h),
                               .uptime_s = st.uptime_s,
                               .version = dun_slice_str(h->options->version),
@@ -343,7 +344,7 @@ void query_local_run(struct hub *h, const struct query_subject *q, query_local_e
 
 uint32_t query_local_cost(const struct hub *h, const struct query_subject *q)
 {
-    if (q->kind == QUERY_CHANNELS) return (uint32_t)h->channels.count;
+    if (q->kind == QUERY_CHANNELS) return (uint32_t)h->channels.by_name.count;
     if (q->kind == QUERY_CONTROL) return control_cost(h, q->text) / STATS_CHEAPER;
     if (q->kind == QUERY_CONNECTIONS) return count_connections(h, q->text) / STATS_CHEAPER;
     const struct hub_channel *c = hub_find(h, q->text);

@@ -187,7 +187,7 @@ static void send_due(struct hub *h)
 {
     struct webhook *w = presence_of(h)->webhook;
     struct dun_buf b = {0};
-    if (w->asking != NULL || !w->informed || !h->serving || h->stopping) return;
+    if (w->asking != NULL || !w->informed || !h->mode.serving || h->mode.stopping) return;
     const struct subject *oldest = DUN_ITEM(dun_list_first(&w->due), struct subject, in_due);
     if (oldest == NULL || h->now_ms - oldest->due_ms < w->wait_ms) return;
     struct json_obj body = json_obj_begin(&b);

@@ -164,7 +164,8 @@ void proto_http_answer(struct session *s, int status, const char *content_type,
     struct protocol_http *http = http_of(s);
     struct dun_buf b = {0};
     /* The next request goes to another peer. */
-    if (s->hub->stopping || s->hub->draining || !s->hub->serving) http->keep_alive = false;
+    if (s->hub->mode.stopping || s->hub->mode.draining || !s->hub->mode.serving)
+        http->keep_alive = false;
     http_write_response(&b, status, content_type, body, finish_headers(s, extra_headers),
                         http->keep_alive, http->head_only);
     session_out_move(s, &b);
@@ -278,12 +279,13 @@ void proto_http_later(struct session *s, const struct http_request *req, const c
 
 bool proto_http_has_room(struct session *s, const struct http_request *req)
 {
-    if (s->hub->stopping || s->hub->refusing || (!s->hub->serving && !s->hub->feeds_only)) {
+    if (s->hub->mode.stopping || s->hub->mode.refusing ||
+        (!s->hub->mode.serving && !s->hub->mode.feeds_only)) {
         proto_http_later(s, req, "this peer is not ready; try another\n");
         return false;
     }
     if (!hub_full(s->hub)) return true;
-    s->hub->refused++;
+    s->hub->clients.refused++;
     turn_away(s, req, 503, "this peer has all the connections it may have; try another\n", true);
     return false;
 }

@@ -33,7 +33,7 @@ bool ping_read_interval(struct session *s, const struct http_request *req, uint3
 uint64_t ping_extra_at_s(const struct session *s, const struct identity *who, uint16_t interval_s)
 {
     if (interval_s == 0) return UINT64_MAX;
-    uint64_t done_s = s->hub->wheel_s, phase_s = who->id[0] * 256u + who->id[1];
+    uint64_t done_s = s->hub->sessions.wheel_s, phase_s = who->id[0] * 256u + who->id[1];
     return done_s + interval_s - (done_s + phase_s) % interval_s;
 }
 

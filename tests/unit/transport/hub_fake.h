@@ -134,10 +134,10 @@ static dun_err fx_change_voters(void *ctx, struct hub_change *c)
 static void fx_status(void *ctx, struct hub_status *out)
 {
     struct fx *f = ctx;
-    *out = (struct hub_status){.ready = f->hub.serving, .node = f->node};
+    *out = (struct hub_status){.ready = f->hub.mode.serving, .node = f->node};
     out->node.code = out->ready ? "" : "no_majority";
     out->members = f->members;
-    out->tree = hub_member_totals(f->members, f->member_count);
+    out->totals = hub_member_totals(f->members, f->member_count);
     out->member_count = f->member_count;
     snprintf(out->reason, sizeof out->reason, "%s", out->ready ? "" : "alone");
 }
@@ -236,7 +236,7 @@ static inline void fx_hub_time(struct hub *h, uint64_t now_ms, uint64_t wall_ms)
 /* A peer that is not ready sends all its clients away. */
 static inline void fx_hub_serving(struct hub *h, bool serving)
 {
-    h->serving = serving;
+    h->mode.serving = serving;
     if (!serving) hub_dismiss(h, UINT32_MAX);
 }
 

@@ -149,7 +149,7 @@ static uint64_t patience_ms(const struct flow *f)
 
 void flow_tick(struct hub *h)
 {
-    if (h->wheel_s == session_now_s(h)) return; /* once a second */
+    if (h->sessions.wheel_s == session_now_s(h)) return; /* once a second */
     DUN_LIST_EACH_SAFE (f, &h->flows, struct flow, in_hub) {
         uint64_t idle_ms = h->now_ms - f->active_ms;
         if (f->full && idle_ms > patience_ms(f)) {

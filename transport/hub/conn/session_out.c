@@ -24,9 +24,9 @@ static struct session_chunk *chunk_of(struct dun_slist_node *n)
 
 static struct session_chunk *chunk_take(struct hub *h)
 {
-    struct session_chunk *c = chunk_of(dun_slist_pop(&h->chunks));
+    struct session_chunk *c = chunk_of(dun_slist_pop(&h->sessions.chunks));
     if (c != NULL) {
-        h->chunk_count--;
+        h->sessions.chunk_count--;
     } else {
         c = dun_malloc(sizeof *c);
         c->node = (struct dun_slist_node){0};
@@ -38,36 +38,37 @@ static struct session_chunk *chunk_take(struct hub *h)
 
 static void chunk_give(struct hub *h, struct session_chunk *c)
 {
-    if (h->chunk_count >= CHUNKS_FREE_MAX) {
+    if (h->sessions.chunk_count >= CHUNKS_FREE_MAX) {
         dun_free(c);
         return;
     }
-    dun_slist_prepend(&h->chunks, &c->node);
-    h->chunk_count++;
+    dun_slist_prepend(&h->sessions.chunks, &c->node);
+    h->sessions.chunk_count++;
 }
 
 void session_free_chunks(struct hub *h)
 {
-    while (!dun_slist_empty(&h->chunks))
-        dun_free(chunk_of(dun_slist_pop(&h->chunks)));
-    h->chunk_count = 0;
+    while (!dun_slist_empty(&h->sessions.chunks))
+        dun_free(chunk_of(dun_slist_pop(&h->sessions.chunks)));
+    h->sessions.chunk_count = 0;
 }
 
 void session_mark_dirty(struct session *s)
 {
-    if (!dun_slist_linked(&s->in_dirty)) dun_slist_prepend(&s->hub->dirty, &s->in_dirty);
+    if (!dun_slist_linked(&s->in_dirty)) dun_slist_prepend(&s->hub->sessions.dirty, &s->in_dirty);
 }
 
 void hub_lag(struct session *s)
 {
     if (dun_slist_linked(&s->in_lagging) || s->blocked || s->quiet || s->phase != SESSION_OPEN)
         return;
-    dun_slist_append(&s->hub->lagging, &s->in_lagging);
+    dun_slist_append(&s->hub->sessions.lagging, &s->in_lagging);
 }
 
 void hub_unlag(struct session *s)
 {
-    if (dun_slist_linked(&s->in_lagging)) dun_slist_remove(&s->hub->lagging, &s->in_lagging);
+    if (dun_slist_linked(&s->in_lagging))
+        dun_slist_remove(&s->hub->sessions.lagging, &s->in_lagging);
 }
 
 void session_out_add(struct session *s, struct dun_blob *blob)
@@ -85,7 +86,7 @@ void session_out_add(struct session *s, struct dun_blob *blob)
     s->out_bytes += blob->len;
     s->out_count++;
     if (s->out_recent < INT32_MAX) s->out_recent += blob->len;
-    if (s->blocked) s->hub->unread_bytes += blob->len;
+    if (s->blocked) s->hub->sessions.unread_bytes += blob->len;
     if (!s->hub->coalesce.holding) session_mark_dirty(s);
 }
 
@@ -137,7 +138,7 @@ void session_out_consume(struct session *s, size_t bytes)
 {
     DUN_ASSERT(bytes <= s->out_bytes);
     s->out_bytes -= (uint32_t)bytes;
-    if (s->blocked) s->hub->unread_bytes -= bytes;
+    if (s->blocked) s->hub->sessions.unread_bytes -= bytes;
     while (bytes > 0) {
         struct session_chunk *c = chunk_of(dun_slist_first(&s->out));
         struct dun_blob *b = c->at[c->first];
@@ -178,5 +179,5 @@ void session_out_check(const struct session *s)
         bytes -= c->skip;
     }
     DUN_ASSERT(s->out_count == count && s->out_bytes == bytes);
-    DUN_ASSERT(s->hub->chunk_count <= CHUNKS_FREE_MAX);
+    DUN_ASSERT(s->hub->sessions.chunk_count <= CHUNKS_FREE_MAX);
 }

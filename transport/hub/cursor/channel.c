@@ -3,11 +3,11 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/cache.h"
+#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/sub.h"
 #include "transport/hub/log/budget.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
-#include "transport/hub/cursor/parts.h"
-#include "transport/hub/cursor/sub.h"
 
 enum {
     LAST_BYTES_MAX = 32 << 20,  /* of messages kept as the base of a delta */
@@ -54,19 +54,20 @@ static bool channel_eq(const struct dun_map_node *node, const void *key)
 
 static struct hub_channel *find(const struct hub *h, struct dun_slice channel, uint64_t hash)
 {
-    struct dun_map_node *n = dun_map_find(&h->channels, hash, channel_eq, &channel);
+    struct dun_map_node *n = dun_map_find(&h->channels.by_name, hash, channel_eq, &channel);
     return DUN_ITEM(n, struct hub_channel, node);
 }
 
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel)
 {
-    if (h->channels.count == 0) return NULL;
+    if (h->channels.by_name.count == 0) return NULL;
     return find(h, channel, hub_hash(h, channel));
 }
 
 struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *after)
 {
-    struct dun_map_node *n = dun_map_next(&h->channels, after == NULL ? NULL : &after->node);
+    struct dun_map_node *n =
+        dun_map_next(&h->channels.by_name, after == NULL ? NULL : &after->node);
     return DUN_ITEM(n, struct hub_channel, node);
 }
 
@@ -157,10 +158,10 @@ static bool is_reclaimed(const struct hub *h, const struct hub_channel *c)
 void hub_channel_tick(struct hub *h)
 {
     if (h->ops.budget == NULL || !budget_tick(h->ops.budget, h->now_ms)) return;
-    const struct dun_map *table = &h->channels;
+    const struct dun_map *table = &h->channels.by_name;
     struct dun_buf names = {0};
     for (size_t i = 0; i < RECLAIM_BUCKETS_MAX && i < table->bucket_count; i++) {
-        struct dun_map_node *n = table->buckets[h->reclaim_bucket++ % table->bucket_count];
+        struct dun_map_node *n = table->buckets[h->channels.reclaim_bucket++ % table->bucket_count];
         for (; n != NULL; n = n->next)
             note_name(&names, DUN_CONTAINER(n, struct hub_channel, node));
     }
@@ -344,8 +345,8 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
         dun_free(c);
         return NULL;
     }
-    dun_map_insert(&h->channels, &c->node, hash);
-    h->part_count += c->is_part;
+    dun_map_insert(&h->channels.by_name, &c->node, hash);
+    h->channels.part_count += c->is_part;
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
     open_log(h, c);
     if (h->hooks.channel_opened != NULL) h->hooks.channel_opened(h, c);
@@ -360,7 +361,7 @@ static size_t bytes_of(const struct store_msg *m)
 static void drop_last(struct hub *h, struct hub_channel *c)
 {
     if (c->last == NULL) return;
-    h->last_bytes -= bytes_of(c->last);
+    h->channels.last_bytes -= bytes_of(c->last);
     store_msg_unref(c->last);
     c->last = NULL;
 }
@@ -369,8 +370,8 @@ void hub_release(struct hub *h, struct hub_channel *c)
 {
     if (!dun_list_empty(&c->subs)) return;
     DUN_ASSERT(c->sub_count == 0);
-    dun_map_remove(&h->channels, &c->node);
-    h->part_count -= c->is_part;
+    dun_map_remove(&h->channels.by_name, &c->node);
+    h->channels.part_count -= c->is_part;
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
     close_log(h, c);
     release_charge(h, c);
@@ -423,8 +424,8 @@ void hub_encoded_deinit(struct hub_encoded *e)
 void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m)
 {
     drop_last(h, c);
-    if (h->last_bytes + bytes_of(m) > LAST_BYTES_MAX) return;
-    h->last_bytes += bytes_of(m);
+    if (h->channels.last_bytes + bytes_of(m) > LAST_BYTES_MAX) return;
+    h->channels.last_bytes += bytes_of(m);
     c->last = store_msg_ref(m);
 }
 
@@ -444,5 +445,5 @@ void hub_channel_check(const struct hub *h)
         subs += c->is_part ? 0 : count;
         last += c->last == NULL ? 0 : bytes_of(c->last);
     }
-    DUN_ASSERT(subs == h->sub_count && last == h->last_bytes);
+    DUN_ASSERT(subs == h->channels.sub_count && last == h->channels.last_bytes);
 }

@@ -2,8 +2,8 @@
 #include "transport/hub/cursor/holds.h"
 
 #include "store/retention/holds.h"
-#include "transport/hub/options.h"
 #include "transport/hub/cursor/sub.h"
+#include "transport/hub/options.h"
 
 enum { LAP_TICKS = STORE_HOLD_LAP_MS / 1000 };
 
@@ -17,7 +17,7 @@ uint64_t holds_ask(struct hub *h, const struct hub_channel *c)
 
 static void visit_bucket(struct hub *h, size_t bucket, const bool groups[DUN_GROUPS_MAX])
 {
-    for (struct dun_map_node *n = h->channels.buckets[bucket]; n != NULL; n = n->next) {
+    for (struct dun_map_node *n = h->channels.by_name.buckets[bucket]; n != NULL; n = n->next) {
         const struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
         if (!groups[c->log.group]) continue;
         h->ops.log_lock(h->ops.ctx, c->log.group);
@@ -33,10 +33,10 @@ static void visit_bucket(struct hub *h, size_t bucket, const bool groups[DUN_GRO
 void holds_tick(struct hub *h)
 {
     bool begun[DUN_GROUPS_MAX] = {0}, any_begun = false, any = false;
-    size_t buckets = h->channels.bucket_count;
-    for (uint32_t g = 0; g < h->options->group_count && h->channels.count != 0; g++) {
+    size_t buckets = h->channels.by_name.bucket_count;
+    for (uint32_t g = 0; g < h->options->group_count && h->channels.by_name.count != 0; g++) {
         h->ops.log_lock(h->ops.ctx, g);
-        bool needed = h->serving && store_needs_holds(h->store, g);
+        bool needed = h->mode.serving && store_needs_holds(h->store, g);
         h->ops.log_unlock(h->ops.ctx, g);
         begun[g] = needed && !h->holds.needed[g];
         h->holds.needed[g] = needed;

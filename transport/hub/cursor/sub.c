@@ -15,13 +15,13 @@
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "transport/codec/filter.h"
-#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/log/log.h"
-#include "transport/hub/options.h"
+#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round_state.h"
 #include "transport/hub/cursor/shown.h"
+#include "transport/hub/log/log.h"
+#include "transport/hub/options.h"
 
 enum {
     FILTER_UNIT = 128,       /* bytes of filter and tags that cost as much as encoding a message */
@@ -109,7 +109,7 @@ bool sub_any_in(const struct session *s, bool feed)
 bool sub_is_beside_feeds(const struct sub *sub)
 {
     const struct session *s = sub->owner;
-    return s->hub->feeds_only && !sub->channel->log.source->fed && sub_any_in(s, true);
+    return s->hub->mode.feeds_only && !sub->channel->log.source->fed && sub_any_in(s, true);
 }
 
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed)
@@ -150,7 +150,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
         dun_list_prepend(&c->subs, &sub->in_channel);
     }
     c->sub_count++;
-    h->sub_count++;
+    h->channels.sub_count++;
     return sub;
 }
 
@@ -202,7 +202,7 @@ void sub_destroy(struct sub *sub)
     if (s->out_bytes > 0) session_mark_dirty(s); /* it may be held; see coalesce.c */
     dun_slist_remove(&s->subs, &sub->in_session);
     s->sub_count--;
-    s->hub->sub_count--;
+    s->hub->channels.sub_count--;
     while (parts != NULL && parts->count != 0)
         destroy_cursor(parts->at[--parts->count]);
     dun_free(parts);

@@ -19,7 +19,7 @@ static void host_unlock(void *hub, uint32_t group)
 
 static bool lags(const struct hub *h, uint32_t group)
 {
-    return h->stale || (h->ops.lags != NULL && h->ops.lags(h->ops.ctx, group));
+    return h->mode.stale || (h->ops.lags != NULL && h->ops.lags(h->ops.ctx, group));
 }
 
 static struct log_health host_health(void *hub, uint32_t group)
@@ -29,9 +29,9 @@ static struct log_health host_health(void *hub, uint32_t group)
     return (struct log_health){.lags = lags(h, group),
                                .shared =
                                    o->replicated || (o->joined != NULL && atomic_load(o->joined)),
-                               .no_majority = h->stale,
-                               .feeds_only = h->feeds_only,
-                               .unreachable = h->starved};
+                               .no_majority = h->mode.stale,
+                               .feeds_only = h->mode.feeds_only,
+                               .unreachable = h->mode.starved};
 }
 
 static dun_err request_of_node(void *hub, const struct edge_request *r)
@@ -133,18 +133,18 @@ void hub_log_count_hit(struct hub *h, const struct store_position *pos)
 
 bool hub_log_takes_subscribers(const struct hub *h, const struct hub_log *log)
 {
-    return h->ops.readable(h->ops.ctx) && !(log->source->standalone && h->starved);
+    return h->ops.readable(h->ops.ctx) && !(log->source->standalone && h->mode.starved);
 }
 
 bool hub_log_fetches_history(const struct hub *h, const struct hub_log *log)
 {
-    return h->serving || (h->feeds_only && log->source->fed);
+    return h->mode.serving || (h->mode.feeds_only && log->source->fed);
 }
 
 bool hub_log_shows_history(const struct hub *h, const struct hub_log *log)
 {
     return h->ops.readable(h->ops.ctx) &&
-           (log->source->standalone || !h->stale || hub_log_fetches_history(h, log));
+           (log->source->standalone || !h->mode.stale || hub_log_fetches_history(h, log));
 }
 
 bool hub_log_is_late(const struct hub *h, const struct hub_log *log)

@@ -59,14 +59,14 @@ static bool exists(const struct store_position *pos)
 /* A fetch of a channel's position, which all publishes to that channel share. */
 struct lookup {
     struct waiter waiter;
-    struct dun_map_node node;  /* in hub.lookups, by the hash of the channel */
+    struct dun_map_node node;  /* in hub.lookups.by_channel, by the hash of the channel */
     struct dun_list publishes; /* each is a struct held */
 };
 
 static struct lookup *find_lookup(const struct hub *h, struct dun_slice channel)
 {
-    if (h->lookups.count == 0) return NULL;
-    return DUN_ITEM(dun_map_get(&h->lookups, hub_hash(h, channel)), struct lookup, node);
+    if (h->lookups.by_channel.count == 0) return NULL;
+    return DUN_ITEM(dun_map_get(&h->lookups.by_channel, hub_hash(h, channel)), struct lookup, node);
 }
 
 enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns,
@@ -87,7 +87,7 @@ enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns
 
 static void end_lookup(struct waiter *w)
 {
-    dun_map_remove(&w->hub->lookups, &DUN_CONTAINER(w, struct lookup, waiter)->node);
+    dun_map_remove(&w->hub->lookups.by_channel, &DUN_CONTAINER(w, struct lookup, waiter)->node);
 }
 
 static void on_lookup(struct waiter *w, bool ok, const struct log_page *page)
@@ -111,7 +111,7 @@ static dun_err await_position(struct session *s, struct dun_slice channel, struc
         e = hub_log_fetch(h, NULL, &l->waiter, &log, channel,
                           &(struct log_range){.last = UINT64_MAX});
     if (e == DUN_OK) {
-        dun_map_insert(&h->lookups, &l->node, hub_hash(h, channel));
+        dun_map_insert(&h->lookups.by_channel, &l->node, hub_hash(h, channel));
         return DUN_OK;
     }
     wait_leave(w);
@@ -130,7 +130,7 @@ struct held {
 
 static void release_bytes(struct waiter *w)
 {
-    w->s->hub->lookup_bytes -= DUN_CONTAINER(w, struct held, waiter)->size;
+    w->s->hub->lookups.bytes -= DUN_CONTAINER(w, struct held, waiter)->size;
 }
 
 static void on_position(struct waiter *w, bool came, const struct log_page *page)
@@ -158,7 +158,7 @@ dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p)
     struct hub *h = s->hub;
     size_t size = sizeof(struct held) + p->channel.len + p->key.len + p->data.len + p->tags.len +
                   p->info.len + p->user.len;
-    if (h->lookup_bytes + size > HELD_BYTES_MAX) return DUN_E_OVERLOADED;
+    if (h->lookups.bytes + size > HELD_BYTES_MAX) return DUN_E_OVERLOADED;
     struct held *held = dun_malloc(size);
     struct hub_publish *copy = &held->publish;
     *held = (struct held){.waiter = {.done = on_position, .forgotten = release_bytes},
@@ -175,7 +175,7 @@ dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p)
     }
     dun_err e = await_position(s, p->channel, &held->waiter);
     if (e == DUN_OK)
-        h->lookup_bytes += size;
+        h->lookups.bytes += size;
     else
         dun_free(held);
     return e;

@@ -10,19 +10,19 @@ enum { SYNCED_MAX = 128 };
 static dun_err begin_wait(struct hub *h, struct session *s, struct waiter *w, uint32_t wait_ms)
 {
     DUN_ASSERT(!wait_is_pending(w) && w->done != NULL);
-    if (s != NULL && !h->serving && !h->stale) return DUN_E_UNREADY;
+    if (s != NULL && !h->mode.serving && !h->mode.stale) return DUN_E_UNREADY;
     if (w->uncharged) s = NULL;
-    if (s != NULL &&
-        (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX || h->waiting >= DUN_PENDING_MAX))
+    if (s != NULL && (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX ||
+                      h->waits.of_sessions >= DUN_PENDING_MAX))
         return DUN_E_OVERLOADED;
     w->log = (struct log_waiter){0};
     w->asks_node = false;
     w->hub = h;
     w->s = s;
     w->until_ms = wait_ms == 0 ? UINT64_MAX : h->now_ms + wait_ms;
-    dun_list_append(&h->waiters, &w->in_hub);
+    dun_list_append(&h->waits.all, &w->in_hub);
     if (s != NULL) s->waiting++;
-    h->waiting += s != NULL;
+    h->waits.of_sessions += s != NULL;
     return DUN_OK;
 }
 
@@ -30,10 +30,10 @@ static void end_wait(struct waiter *w)
 {
     dun_list_remove(&w->log.node);
     dun_list_remove(&w->in_hub);
-    if (w->source != NULL) dun_map_remove(&w->hub->requests, &w->by_id);
+    if (w->source != NULL) dun_map_remove(&w->hub->waits.requests, &w->by_id);
     w->source = NULL;
     if (w->s != NULL) w->s->waiting--;
-    w->hub->waiting -= w->s != NULL;
+    w->hub->waits.of_sessions -= w->s != NULL;
 }
 
 static void complete(struct waiter *w, bool ok, const struct log_page *page)
@@ -45,13 +45,13 @@ static void complete(struct waiter *w, bool ok, const struct log_page *page)
 static void expect_page(struct waiter *w, struct log_source *source, uint64_t id)
 {
     w->source = source;
-    dun_map_insert(&w->hub->requests, &w->by_id, id);
+    dun_map_insert(&w->hub->waits.requests, &w->by_id, id);
 }
 
 uint64_t wait_next_id(struct hub *h)
 {
-    h->last_request = h->last_request % (((uint64_t)1 << CACHE_ID_BITS) - 1) + 1;
-    return (uint64_t)h->worker << 56 | h->last_request;
+    h->waits.last_request = h->waits.last_request % (((uint64_t)1 << CACHE_ID_BITS) - 1) + 1;
+    return (uint64_t)h->worker << 56 | h->waits.last_request;
 }
 
 static dun_err fetch_page(struct waiter *w, struct log_source *source, struct dun_slice channel,
@@ -112,7 +112,7 @@ void wait_leave(struct waiter *w)
 
 struct waiter *wait_find(const struct hub *h, uint64_t id)
 {
-    return DUN_ITEM(dun_map_get(&h->requests, id), struct waiter, by_id);
+    return DUN_ITEM(dun_map_get(&h->waits.requests, id), struct waiter, by_id);
 }
 
 void hub_completed(struct hub *h, const struct log_page *page)
@@ -124,7 +124,7 @@ void hub_completed(struct hub *h, const struct log_page *page)
         return;
     }
     /* The page ends a sync, which thousands may share. */
-    dun_map_remove(&h->requests, &w->by_id);
+    dun_map_remove(&h->waits.requests, &w->by_id);
     w->source = NULL;
     w->log.synced = true;
     dun_list_append(&h->sources.host.synced, &w->log.node);
@@ -132,7 +132,7 @@ void hub_completed(struct hub *h, const struct log_page *page)
 
 void wait_expire_fetches(struct hub *h)
 {
-    DUN_LIST_EACH (w, &h->waiters, struct waiter, in_hub)
+    DUN_LIST_EACH (w, &h->waits.all, struct waiter, in_hub)
         if (w->asks_node) w->until_ms = h->now_ms;
 }
 
@@ -167,7 +167,7 @@ void wait_tick(struct hub *h)
 {
     /* Collect the expired waiters first, because completing one may end any other wait. */
     struct dun_list late = {0};
-    DUN_LIST_EACH_SAFE (w, &h->waiters, struct waiter, in_hub) {
+    DUN_LIST_EACH_SAFE (w, &h->waits.all, struct waiter, in_hub) {
         if (w->until_ms > h->now_ms || w->log.synced) continue;
         dun_list_remove(&w->in_hub);
         dun_list_append(&late, &w->in_hub);
@@ -178,7 +178,7 @@ void wait_tick(struct hub *h)
 
 void wait_forget(struct hub *h, const struct session *s)
 {
-    DUN_LIST_EACH_SAFE (w, &h->waiters, struct waiter, in_hub) {
+    DUN_LIST_EACH_SAFE (w, &h->waits.all, struct waiter, in_hub) {
         if (s != NULL && s->waiting == 0) return;
         if (w->s != s) continue;
         wait_leave(w);
@@ -190,10 +190,10 @@ void wait_forget(struct hub *h, const struct session *s)
 void wait_check(const struct hub *h)
 {
     size_t sessions = 0, requests = 0;
-    DUN_LIST_EACH (w, &h->waiters, const struct waiter, in_hub) {
+    DUN_LIST_EACH (w, &h->waits.all, const struct waiter, in_hub) {
         DUN_ASSERT((w->source != NULL) != dun_list_linked(&w->log.node));
         sessions += w->s != NULL;
         requests += w->source != NULL;
     }
-    DUN_ASSERT(sessions == h->waiting && requests == h->requests.count);
+    DUN_ASSERT(sessions == h->waits.of_sessions && requests == h->waits.requests.count);
 }

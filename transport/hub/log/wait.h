@@ -1,7 +1,7 @@
 /* transport/hub/log/wait.h: the requests of a worker that wait for the source of a log
  * (store/source.h). A request waits for a sync, for a page of messages, or for a channel to open.
  * (1) A waiter's done() is called once, unless wait_leave() or wait_forget() ends the wait first.
- * (2) session.waiting and hub.waiting count the waiters that have a session.
+ * (2) session.waiting and hub.waits.of_sessions count the waiters that have a session.
  * (3) One turn of the worker's loop completes a bounded number of the waiters whose sync has
  *     succeeded. */
 #ifndef DUN_TRANSPORT_HUB_LOG_WAIT_H
@@ -14,8 +14,8 @@
 struct waiter {
     /* log.node is in a source's sync queue, or in the queue given to wait_in_queue(). */
     struct log_waiter log;
-    struct dun_list_node in_hub; /* in hub.waiters for as long as the waiter waits */
-    struct dun_map_node by_id;   /* in hub.requests while `source` is set */
+    struct dun_list_node in_hub; /* in hub.waits.all for as long as the waiter waits */
+    struct dun_map_node by_id;   /* in hub.waits.requests while `source` is set */
     struct log_source *source;   /* the source that owes this waiter a page; otherwise NULL */
     struct hub *hub;
     struct session *s; /* the session whose limits the wait counts against; may be NULL */

@@ -44,7 +44,7 @@ dun_err broadcast_begin(struct session *s, const struct hub_publish *p, struct d
     struct hub *h = s->hub;
     size_t size = p->key.len + p->data.len + p->tags.len + channels.len;
     DUN_ASSERT(count > 0 && p->info.len == 0);
-    if (h->broadcast_bytes + size > BROADCASTS_MAX) return DUN_E_OVERLOADED;
+    if (h->broadcasts.bytes + size > BROADCASTS_MAX) return DUN_E_OVERLOADED;
     struct broadcast *b = dun_malloc(sizeof *b + size);
     uint8_t *at = b->bytes;
     *b = (struct broadcast){.s = s, .count = count, .size = (uint32_t)size};
@@ -55,22 +55,22 @@ dun_err broadcast_begin(struct session *s, const struct hub_publish *p, struct d
     b->publish.retain = p->retain;
     b->publish.tags = keep(&at, p->tags);
     b->channels = keep(&at, channels);
-    h->broadcast_bytes += size;
-    dun_slist_append(&h->broadcasts, &b->node);
+    h->broadcasts.bytes += size;
+    dun_slist_append(&h->broadcasts.queue, &b->node);
     /* If others wait, they are continued at the end of the turn. Not here: that could complete one,
      * and its client's next broadcast would begin inside this call, and so on. */
-    if (dun_slist_first(&h->broadcasts) == &b->node) broadcast_feed(h);
+    if (dun_slist_first(&h->broadcasts.queue) == &b->node) broadcast_feed(h);
     return DUN_OK;
 }
 
 static struct broadcast *take(struct hub *h)
 {
-    return DUN_CONTAINER(dun_slist_pop(&h->broadcasts), struct broadcast, node);
+    return DUN_CONTAINER(dun_slist_pop(&h->broadcasts.queue), struct broadcast, node);
 }
 
 static void destroy(struct hub *h, struct broadcast *b)
 {
-    h->broadcast_bytes -= b->size;
+    h->broadcasts.bytes -= b->size;
     dun_free(b);
 }
 
@@ -83,7 +83,7 @@ static void refuse(struct broadcast *b, uint32_t tag, dun_err e)
 
 static bool group_has_room(const struct hub *h, struct dun_slice channel)
 {
-    return h->bulk_count[store_group_of(channel, h->options->group_count)] < BULK_GROUP_MAX;
+    return h->pending.bulk_count[store_group_of(channel, h->options->group_count)] < BULK_GROUP_MAX;
 }
 
 static dun_err submit(struct hub *h, struct session *s, uint32_t tag, const struct hub_publish *p)
@@ -97,7 +97,7 @@ static dun_err submit(struct hub *h, struct session *s, uint32_t tag, const stru
 bool broadcast_submit_one(struct session *s, uint32_t tag, const struct hub_publish *p)
 {
     struct hub *h = s->hub;
-    return dun_slist_empty(&h->broadcasts) && h->bulk_bytes < BULK_BYTES_MAX &&
+    return dun_slist_empty(&h->broadcasts.queue) && h->pending.bulk_bytes < BULK_BYTES_MAX &&
            group_has_room(h, p->channel) && submit(h, s, tag, p) == DUN_OK;
 }
 
@@ -119,19 +119,20 @@ static bool send_next(struct hub *h, struct broadcast *b)
 void broadcast_feed(struct hub *h)
 {
     bool room = true;
-    while (room && !dun_slist_empty(&h->broadcasts) && h->bulk_bytes < BULK_BYTES_MAX) {
+    while (room && !dun_slist_empty(&h->broadcasts.queue) &&
+           h->pending.bulk_bytes < BULK_BYTES_MAX) {
         struct broadcast *b = take(h);
         room = send_next(h, b);
         if (b->tag == b->count)
             destroy(h, b);
         else
-            dun_slist_append(&h->broadcasts, &b->node);
+            dun_slist_append(&h->broadcasts.queue, &b->node);
     }
 }
 
 void broadcast_stop(struct hub *h, dun_err e)
 {
-    while (!dun_slist_empty(&h->broadcasts)) {
+    while (!dun_slist_empty(&h->broadcasts.queue)) {
         struct broadcast *b = take(h);
         while (b->tag < b->count)
             refuse(b, b->tag++, e);
@@ -141,6 +142,6 @@ void broadcast_stop(struct hub *h, dun_err e)
 
 void broadcast_forget(struct session *s)
 {
-    DUN_SLIST_EACH (b, &s->hub->broadcasts, struct broadcast, node)
+    DUN_SLIST_EACH (b, &s->hub->broadcasts.queue, struct broadcast, node)
         if (b->s == s) b->s = NULL;
 }

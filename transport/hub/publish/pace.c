@@ -23,7 +23,7 @@ bool pace_is_paused(const struct session *s)
 /* Broadcasts have a limit of their own and always fill it, so they do not count here. */
 static bool has_room(const struct hub *h)
 {
-    return h->pending_count - h->bulk_pending < PACE_IN_FLIGHT_MAX &&
+    return h->pending.count - h->pending.bulk_pending < PACE_IN_FLIGHT_MAX &&
            h->pace.bytes < PACE_IN_FLIGHT_BYTES_MAX;
 }
 

@@ -17,9 +17,9 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/internal_channels.h"
-#include "transport/hub/options.h"
 #include "transport/hub/log/quota.h"
 #include "transport/hub/log/wait.h"
+#include "transport/hub/options.h"
 
 enum kind { PUBLISH, BARRIER, REMOVE };
 
@@ -46,51 +46,51 @@ enum { PENDING_START = 64, PENDING_GEN_MASK = 0xffffff };
 
 static void grow(struct hub *h)
 {
-    uint32_t cap = h->pending_cap == 0 ? PENDING_START : h->pending_cap * 2;
-    h->pending = dun_realloc(h->pending, cap * sizeof *h->pending);
-    for (uint32_t i = cap; i-- > h->pending_cap;) {
-        h->pending[i] = (struct pending){.next = h->pending_free};
-        h->pending_free = i + 1;
+    uint32_t cap = h->pending.cap == 0 ? PENDING_START : h->pending.cap * 2;
+    h->pending.slots = dun_realloc(h->pending.slots, cap * sizeof *h->pending.slots);
+    for (uint32_t i = cap; i-- > h->pending.cap;) {
+        h->pending.slots[i] = (struct pending){.next = h->pending.free};
+        h->pending.free = i + 1;
     }
-    h->pending_cap = cap;
+    h->pending.cap = cap;
 }
 
 static void unlink_slot(struct hub *h, struct pending *p)
 {
     struct session *s = p->s;
     if (p->prev != 0) {
-        h->pending[p->prev - 1].next = p->next;
+        h->pending.slots[p->prev - 1].next = p->next;
     } else {
         session_extra(s)->pending = p->next;
     }
-    if (p->next != 0) h->pending[p->next - 1].prev = p->prev;
+    if (p->next != 0) h->pending.slots[p->next - 1].prev = p->prev;
     s->pending_count--;
     p->s = NULL;
 }
 
 static void free_slot(struct hub *h, uint32_t index)
 {
-    struct pending *p = &h->pending[index];
-    h->bulk_bytes -= p->bulk;
-    h->bulk_count[p->group] -= p->bulk != 0;
-    h->bulk_pending -= p->bulk != 0;
+    struct pending *p = &h->pending.slots[index];
+    h->pending.bulk_bytes -= p->bulk;
+    h->pending.bulk_count[p->group] -= p->bulk != 0;
+    h->pending.bulk_pending -= p->bulk != 0;
     h->pace.bytes -= p->bytes;
     p->used = false;
     p->gen = (p->gen + 1) & PENDING_GEN_MASK;
-    p->next = h->pending_free;
-    h->pending_free = index + 1;
-    h->pending_count--;
+    p->next = h->pending.free;
+    h->pending.free = index + 1;
+    h->pending.count--;
 }
 
 /* Errors: DUN_E_OVERLOADED. */
 static dun_err next_cookie(struct hub *h, uint64_t *cookie)
 {
-    if (h->pending_free == 0) {
-        if (h->pending_cap >= DUN_PENDING_MAX) return DUN_E_OVERLOADED;
+    if (h->pending.free == 0) {
+        if (h->pending.cap >= DUN_PENDING_MAX) return DUN_E_OVERLOADED;
         grow(h);
     }
-    uint32_t index = h->pending_free - 1;
-    *cookie = (uint64_t)h->worker << 56 | (uint64_t)h->pending[index].gen << 32 | index;
+    uint32_t index = h->pending.free - 1;
+    *cookie = (uint64_t)h->worker << 56 | (uint64_t)h->pending.slots[index].gen << 32 | index;
     return DUN_OK;
 }
 
@@ -98,20 +98,20 @@ static dun_err next_cookie(struct hub *h, uint64_t *cookie)
  * the answer. */
 static void take_slot(struct hub *h, struct pending request)
 {
-    uint32_t index = h->pending_free - 1;
-    struct pending *p = &h->pending[index];
+    uint32_t index = h->pending.free - 1;
+    struct pending *p = &h->pending.slots[index];
     struct session *s = request.s;
-    h->pending_free = p->next;
-    h->pending_count++;
-    h->bulk_bytes += request.bulk;
-    h->bulk_count[request.group] += request.bulk != 0;
-    h->bulk_pending += request.bulk != 0;
+    h->pending.free = p->next;
+    h->pending.count++;
+    h->pending.bulk_bytes += request.bulk;
+    h->pending.bulk_count[request.group] += request.bulk != 0;
+    h->pending.bulk_pending += request.bulk != 0;
     request.gen = p->gen;
     request.used = true;
     *p = request;
     if (s == NULL) return;
     p->next = s->extra->pending;
-    if (s->extra->pending != 0) h->pending[s->extra->pending - 1].prev = index + 1;
+    if (s->extra->pending != 0) h->pending.slots[s->extra->pending - 1].prev = index + 1;
     session_extra(s)->pending = index + 1;
     s->pending_count++;
 }
@@ -170,7 +170,7 @@ dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel
 void pending_drop(struct session *s)
 {
     while (s->extra->pending != 0)
-        unlink_slot(s->hub, &s->hub->pending[s->extra->pending - 1]);
+        unlink_slot(s->hub, &s->hub->pending.slots[s->extra->pending - 1]);
     DUN_ASSERT(s->pending_count == 0);
 }
 
@@ -182,16 +182,16 @@ static void count_publish(struct hub *h, const struct pending *p, const struct n
     }
     counter_add(&h->counters, COUNTER_PUBLISHED, 1);
     counter_time(&h->counters, COUNTER_COMMIT, h->now_us - p->begun_us);
-    if (p->heard && !r->duplicate && h->timed_count < HUB_TIMED_MAX)
-        h->timed_us[h->timed_count++] = p->begun_us;
+    if (p->heard && !r->duplicate && h->pending.timed_count < HUB_TIMED_MAX)
+        h->pending.timed_us[h->pending.timed_count++] = p->begun_us;
     if (p->from_client && r->created && !r->duplicate) quota_begun(h, p->s, p->ns);
 }
 
 static void answer(struct hub *h, uint32_t index, const struct node_reply *reply)
 {
-    const struct pending p = h->pending[index]; /* an answer may lead to new requests */
+    const struct pending p = h->pending.slots[index]; /* an answer may lead to new requests */
     struct node_reply r = *reply;
-    if (p.s != NULL) unlink_slot(h, &h->pending[index]);
+    if (p.s != NULL) unlink_slot(h, &h->pending.slots[index]);
     free_slot(h, index);
     if (p.s != NULL) pace_answered(p.s);
     if (p.kind == BARRIER) {
@@ -207,25 +207,26 @@ void pending_replied(struct hub *h, const struct node_reply *r)
 {
     uint32_t index = (uint32_t)r->cookie;
     uint32_t gen = (uint32_t)(r->cookie >> 32) & PENDING_GEN_MASK;
-    if ((uint8_t)(r->cookie >> 56) != h->worker || index >= h->pending_cap) return;
-    if (!h->pending[index].used || h->pending[index].gen != gen) return; /* answered before */
+    if ((uint8_t)(r->cookie >> 56) != h->worker || index >= h->pending.cap) return;
+    if (!h->pending.slots[index].used || h->pending.slots[index].gen != gen)
+        return; /* answered before */
     answer(h, index, r);
 }
 
 void pending_fail(struct hub *h, dun_err e)
 {
     struct node_reply r = {.err = e};
-    for (uint32_t i = 0; i < h->pending_cap; i++)
-        if (h->pending[i].used) answer(h, i, &r);
+    for (uint32_t i = 0; i < h->pending.cap; i++)
+        if (h->pending.slots[i].used) answer(h, i, &r);
 }
 
 void pending_check(const struct hub *h)
 {
     uint32_t used = 0, bulk = 0;
     uint64_t bytes = 0, paced = 0;
-    DUN_ASSERT(h->pending_cap <= DUN_PENDING_MAX);
-    for (uint32_t i = 0; i < h->pending_cap; i++) {
-        const struct pending *p = &h->pending[i];
+    DUN_ASSERT(h->pending.cap <= DUN_PENDING_MAX);
+    for (uint32_t i = 0; i < h->pending.cap; i++) {
+        const struct pending *p = &h->pending.slots[i];
         if (!p->used) continue;
         used++;
         bulk += p->bulk != 0;
@@ -233,6 +234,7 @@ void pending_check(const struct hub *h)
         paced += p->bytes;
         if (p->s != NULL) DUN_ASSERT(p->prev != 0 || p->s->extra->pending == i + 1);
     }
-    DUN_ASSERT(used == h->pending_count && bulk == h->bulk_pending && bytes == h->bulk_bytes);
+    DUN_ASSERT(used == h->pending.count && bulk == h->pending.bulk_pending &&
+               bytes == h->pending.bulk_bytes);
     DUN_ASSERT(paced == h->pace.bytes);
 }

@@ -7,7 +7,7 @@
 /* For publish.c, which has checked @p. Publishes for @s, whose protocol gets the answer, with @tag.
  * Errors: DUN_E_OVERLOADED; then there will be no answer. The same holds for all below. */
 dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publish *p) DUN_MUST_USE;
-/* One publish of a broadcast. @bytes count in hub->bulk_bytes until its answer. @s NULL: nobody
+/* One publish of a broadcast. @bytes count in hub->pending.bulk_bytes until its answer. @s NULL: nobody
  * waits for the answer. */
 dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
                              const struct hub_publish *p, uint32_t bytes) DUN_MUST_USE;

@@ -3,21 +3,21 @@
 
 #include "transport/codec/payload.h"
 #include "transport/hub/access/access.h"
+#include "transport/hub/log/quota.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish/pending.h"
-#include "transport/hub/log/quota.h"
 
 /* A source takes publishes without a majority, but not from a peer that has lost it. */
 static bool is_out_of_reach(const struct hub *h, const struct hub_publish *p)
 {
-    return p->ns->source == HUB_SOURCE_CLUSTER ? h->feeds_only : h->starved;
+    return p->ns->source == HUB_SOURCE_CLUSTER ? h->mode.feeds_only : h->mode.starved;
 }
 
 /* *unsure: the quota depends on what an edge's voter knows. */
 static dun_err check_client_limits(struct session *s, const struct hub_publish *p, bool *unsure)
 {
     if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX) return DUN_E_OVERLOADED;
-    if (!s->hub->serving && !s->hub->feeds_only) return DUN_E_UNREADY;
+    if (!s->hub->mode.serving && !s->hub->mode.feeds_only) return DUN_E_UNREADY;
     enum quota_verdict quota = quota_check(s, p->ns, p->channel);
     *unsure = quota == QUOTA_HOLD;
     if (quota == QUOTA_REFUSE) return DUN_E_FULL;

@@ -26,7 +26,7 @@ void lists_send(struct session *s, enum query_kind kind)
     const struct hub *h = s->hub;
     DUN_ASSERT(query_is_sample(kind));
     (void)api_call_begin(s);
-    if (h->stale || !h->ops.readable(h->ops.ctx))
+    if (h->mode.stale || !h->ops.readable(h->ops.ctx))
         api_call_unready(s);
     else if (query_ask(s, 0, kind, dun_slice("", 0), convert_query_json, on_result) != DUN_OK)
         api_call_unavailable(s, "this peer is busy with other lists; try again");

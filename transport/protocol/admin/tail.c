@@ -116,7 +116,7 @@ static const struct protocol protocol_tail = {.input = on_input,
 
 void tail_begin(struct session *s, struct dun_slice channel, const struct hub_namespace *ns)
 {
-    if (!s->hub->serving || s->hub->stopping) {
+    if (!s->hub->mode.serving || s->hub->mode.stopping) {
         proto_http_text(s, 503, "this peer is not ready; try another\n", "Retry-After: 1\r\n");
         return;
     }

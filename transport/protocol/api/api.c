@@ -97,7 +97,7 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
         api_call_refuse(s, e, &why);
         return;
     }
-    if (!s->hub->serving && !s->hub->feeds_only) {
+    if (!s->hub->mode.serving && !s->hub->mode.feeds_only) {
         api_call_unready(s);
         return;
     }

@@ -132,7 +132,7 @@ bool api_method_publish_beside(struct session *s, struct dun_slice body)
     struct api_refusal why;
     DUN_ASSERT(call->batch && !call->lines);
     h->scratch.len = 0;
-    if (!h->serving || (call->scopes & api_method_scope(dun_slice_str("publish"))) == 0 ||
+    if (!h->mode.serving || (call->scopes & api_method_scope(dun_slice_str("publish"))) == 0 ||
         api_decode_publish(body, &h->scratch, &q, &why) != DUN_OK ||
         check_size(h->options, &q, &why) != DUN_OK)
         return false;
@@ -480,10 +480,10 @@ uint32_t api_method_scope(struct dun_slice name)
 static bool is_available(const struct hub *h, const struct method *m)
 {
     /* The hub refuses these for the channels that need a majority. */
-    if (h->feeds_only && (m->run == publish || m->run == broadcast || m->run == history))
+    if (h->mode.feeds_only && (m->run == publish || m->run == broadcast || m->run == history))
         return true;
-    if (m->kind == WRITES) return h->serving;
-    return m->kind != READS || (!h->stale && h->ops.readable(h->ops.ctx));
+    if (m->kind == WRITES) return h->mode.serving;
+    return m->kind != READS || (!h->mode.stale && h->ops.readable(h->ops.ctx));
 }
 
 void api_method_run(struct session *s, struct dun_slice name, struct dun_slice body)

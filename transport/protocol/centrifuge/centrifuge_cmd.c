@@ -369,8 +369,8 @@ static enum cmd_error check_state(struct session *s, const struct hub_namespace 
                                   enum rights_right right)
 {
     bool local = right == RIGHTS_HISTORY && hub_source_feeds(ns->source);
-    if (s->hub->feeds_only && !local) s->unserved = true;
-    if ((s->hub->stale && !local) || !s->hub->ops.readable(s->hub->ops.ctx))
+    if (s->hub->mode.feeds_only && !local) s->unserved = true;
+    if ((s->hub->mode.stale && !local) || !s->hub->ops.readable(s->hub->ops.ctx))
         return CMD_ERR_INTERNAL;
     return session_unread(s) ? CMD_ERR_TOO_MANY_REQUESTS : 0;
 }

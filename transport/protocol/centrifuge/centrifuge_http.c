@@ -196,7 +196,7 @@ static dun_err hand_on(struct hub *h, const struct cmd_codec *codec, struct dun_
     struct cmd_post post;
     uint8_t key[RELAY_KEY_BYTES];
     dun_err e = DUN_OK;
-    if (!h->serving && !h->stale) return DUN_E_UNREADY;
+    if (!h->mode.serving && !h->mode.stale) return DUN_E_UNREADY;
     if (codec->read_post(body, session_buffer_empty(&h->scratch), &post) != DUN_OK ||
         !relay_read_key(post.session, key))
         return DUN_E_MALFORMED;

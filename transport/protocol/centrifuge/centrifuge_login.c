@@ -99,7 +99,7 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
     dun_blob_set(&centrifuge_extra(conn)->acl, claims.acl);
     conn->renews = c->connect.token.len > 0 && centrifuge_backend_leaves_renewal(s);
     if (hub_full(h)) { /* since the handshake */
-        h->refused++;
+        h->clients.refused++;
         centrifuge_conn_close(s, CMD_CLOSE_FORCE_RECONNECT);
         return;
     }

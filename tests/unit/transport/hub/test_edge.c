@@ -37,7 +37,7 @@ static struct fx *create_edge(void)
 
 static void destroy_edge(struct fx *f)
 {
-    assert_int_equal(f->hub.waiting, 0);
+    assert_int_equal(f->hub.waits.of_sessions, 0);
     store_cache_close(f->store, cached);
     store_cache_destroy(f->store);
     fx_destroy(f);

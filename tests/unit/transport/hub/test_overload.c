@@ -42,9 +42,10 @@ static void what_slow_clients_leave_unread_is_bounded_together(void **state)
     assert_true(alone->s.out_bytes > 4 * BIG); /* there is plenty for one */
     for (int i = 0; i < CROWD; i++)
         catch_up_unread(c[i]);
-    assert_int_equal(f->hub.blocked_count, CROWD + 1);
-    assert_true(f->hub.unread_bytes > HUB_UNREAD_MAX / 2); /* else the test would show nothing */
-    assert_true(f->hub.unread_bytes <
+    assert_int_equal(f->hub.sessions.blocked_count, CROWD + 1);
+    assert_true(f->hub.sessions.unread_bytes >
+                HUB_UNREAD_MAX / 2); /* else the test would show nothing */
+    assert_true(f->hub.sessions.unread_bytes <
                 HUB_UNREAD_MAX + CROWD * (uint64_t)(HUB_UNREAD_MIN + BIG + 100));
     fx_time(f, 1000); /* the largest make room */
     assert_true(counter_get(&f->hub.counters, COUNTER_SHED) > 0);
@@ -62,8 +63,8 @@ static void what_slow_clients_leave_unread_is_bounded_together(void **state)
     assert_true(kept <= HUB_UNREAD_MAX);
     assert_true(least >= 0); /* not all, only those with the most */
     fx_client_destroy(alone);
-    assert_int_equal(f->hub.unread_bytes, 0);
-    assert_int_equal(f->hub.blocked_count, 0);
+    assert_int_equal(f->hub.sessions.unread_bytes, 0);
+    assert_int_equal(f->hub.sessions.blocked_count, 0);
     dun_free(big);
     fx_destroy(f);
 }
@@ -128,7 +129,7 @@ static void slow_clients_get_everything_when_they_read(void **state)
     fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"a\"}}");
     fx_text(c);
     session_set_blocked(&c->s, true);
-    f->hub.unread_bytes += HUB_UNREAD_MAX; /* others' */
+    f->hub.sessions.unread_bytes += HUB_UNREAD_MAX; /* others' */
     fx_publish_many(f, "a", 1, 500);
     session_set_blocked(&c->s, false);
     const char *got = fx_text(c);
@@ -138,8 +139,8 @@ static void slow_clients_get_everything_when_they_read(void **state)
         got = strstr(got, want);
         assert_non_null(got);
     }
-    f->hub.unread_bytes -= HUB_UNREAD_MAX;
-    assert_int_equal(f->hub.unread_bytes, 0);
+    f->hub.sessions.unread_bytes -= HUB_UNREAD_MAX;
+    assert_int_equal(f->hub.sessions.unread_bytes, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -155,9 +156,9 @@ static void input_goes_on_when_others_have_read_meanwhile(void **state)
     struct dun_buf ask = {0};
     for (int i = 0; i < REQUESTS; i++)
         dun_buf_str(&ask, "GET /metrics HTTP/1.1\r\nHost: h\r\n\r\n");
-    f->hub.unread_bytes += HUB_UNREAD_MAX;
+    f->hub.sessions.unread_bytes += HUB_UNREAD_MAX;
     session_receive(&c->s, ask.data, ask.len);
-    f->hub.unread_bytes -= HUB_UNREAD_MAX;
+    f->hub.sessions.unread_bytes -= HUB_UNREAD_MAX;
     int answers = 0;
     assert_true(c->s.held && !session_out_full(&c->s));
     for (int turns = 0; turns < REQUESTS; turns++) {
@@ -210,12 +211,12 @@ static void healthy_clients_are_not_closed_for_the_slowness_of_others(void **sta
     char *big = big_text();
     fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"bare:a\"}}");
     fx_text(c);
-    f->hub.unread_bytes += HUB_UNREAD_MAX;
+    f->hub.sessions.unread_bytes += HUB_UNREAD_MAX;
     for (int i = 0; i < BIG_MESSAGES; i++)
         fx_publish(f, "bare:a", big); /* all in one turn: not its fault */
     assert_int_equal(c->s.phase, SESSION_OPEN);
     fx_has(fx_text(c), "777");
-    f->hub.unread_bytes -= HUB_UNREAD_MAX;
+    f->hub.sessions.unread_bytes -= HUB_UNREAD_MAX;
     dun_free(big);
     fx_client_destroy(c);
     fx_destroy(f);
@@ -301,7 +302,7 @@ static void a_full_peer_says_that_it_is_full(void **state)
         {ready, "HTTP/1.1 200", "\"name\"", SESSION_OPEN},
     };
     struct fx_client *inside = fx_ws(f, true);
-    f->hub.client_max = 1;
+    f->hub.clients.max = 1;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct fx_client *c = fx_client(f);
         fx_feed(c, t[i].request, strlen(t[i].request));
@@ -311,7 +312,7 @@ static void a_full_peer_says_that_it_is_full(void **state)
         assert_int_equal(c->s.phase, t[i].phase);
         fx_client_destroy(c);
     }
-    assert_int_equal(f->hub.refused, 3);
+    assert_int_equal(f->hub.clients.refused, 3);
     fx_client_destroy(inside);
     struct fx_client *next = fx_ws(f, true);
     fx_client_destroy(next);
@@ -322,14 +323,14 @@ static void a_peer_that_fills_up_meanwhile_sends_on_who_shakes_hands(void **stat
 {
     (void)state;
     struct fx *f = fx_create();
-    f->hub.client_max = 1;
+    f->hub.clients.max = 1;
     struct fx_client *slow = fx_ws(f, false), *quick = fx_ws(f, true);
     fx_say(slow, "{\"id\":1,\"connect\":{}}");
     fx_has(fx_text(slow), "close 3011");
-    assert_int_equal(f->hub.client_count, 1);
+    assert_int_equal(f->hub.clients.count, 1);
     fx_client_destroy(slow);
     fx_client_destroy(quick);
-    assert_int_equal(f->hub.client_count, 0);
+    assert_int_equal(f->hub.clients.count, 0);
     fx_destroy(f);
 }
 

@@ -91,7 +91,7 @@ static void draining_is_spread(void **state)
     assert_false(hub_drain(&f->hub, 2));
     for (size_t i = 0; i < 5; i++)
         fx_client_destroy(c[i]);
-    assert_int_equal(f->hub.client_count, 0);
+    assert_int_equal(f->hub.clients.count, 0);
     fx_destroy(f);
 }
 
@@ -101,7 +101,7 @@ static void a_drain_waits_for_answers(void **state)
     struct fx *f = fx_create();
     struct fx_client *busy = fx_ws(f, true), *idle = fx_ws(f, true);
     fx_say(busy, "{\"id\":2,\"publish\":{\"channel\":\"a\",\"data\":1}}");
-    f->hub.serving = false;
+    f->hub.mode.serving = false;
     assert_true(hub_drain(&f->hub, 10));
     fx_has(fx_text(idle), "close 3001 shutdown");
     assert_string_equal(fx_text(busy), "");
@@ -121,11 +121,11 @@ static void a_busy_client_is_served_until_the_grace_is_over(void **state)
     (void)state;
     struct fx *f = fx_create();
     struct fx_client *c = fx_ws(f, true);
-    f->hub.stopping = true;
+    f->hub.mode.stopping = true;
     fx_say(c, "{\"id\":2,\"publish\":{\"channel\":\"a\",\"data\":1}}");
     assert_true(hub_drain(&f->hub, 10));
     assert_true(session_wants_read(&c->s));
-    f->hub.closing = true;
+    f->hub.mode.closing = true;
     assert_true(hub_drain(&f->hub, 10));
     assert_false(session_wants_read(&c->s));
     hub_replied(&f->hub, &(struct node_reply){.cookie = f->cookies[0], .seq = 1});
@@ -144,13 +144,13 @@ static void a_drain_waits_for_http_connections(void **state)
     static const char body[] = "{\"channel\":\"a\",\"data\":1}";
     struct fx *f = fx_create();
     struct fx_client *idle = fx_client(f), *slow = fx_client(f), *newcomer = fx_client(f);
-    f->hub.stopping = true;
+    f->hub.mode.stopping = true;
     assert_true(hub_drain(&f->hub, 10));
     assert_int_equal(idle->s.phase, SESSION_OPEN);
     fx_feed(newcomer, fx_upgrade, strlen(fx_upgrade));
     fx_has(fx_http(newcomer), "HTTP/1.1 503 ");
     fx_feed(slow, head, strlen(head));
-    f->hub.closing = true;
+    f->hub.mode.closing = true;
     assert_true(hub_drain(&f->hub, 0));
     assert_int_equal(idle->s.phase, SESSION_FINISHING);
     assert_true(session_wants_read(&slow->s));
@@ -176,9 +176,9 @@ static void a_closed_client_holds_no_input(void **state)
     struct dun_buf pings = {0};
     for (int i = 0; i < 200; i++)
         fx_frame(&pings, WS_PING, "0123456789012345678901234567890123456789012345678901234567", 58);
-    f->hub.unread_bytes += HUB_UNREAD_MAX; /* others' */
+    f->hub.sessions.unread_bytes += HUB_UNREAD_MAX; /* others' */
     session_receive(&c->s, pings.data, pings.len);
-    f->hub.unread_bytes -= HUB_UNREAD_MAX;
+    f->hub.sessions.unread_bytes -= HUB_UNREAD_MAX;
     assert_true(c->s.held);
     fx_hub_serving(&f->hub, false);
     fx_has(fx_text(c), "close 3011 force reconnect");
@@ -202,7 +202,7 @@ static void a_lost_cursor_ends_all_cursors_of_its_client(void **state)
     fx_publish_many(f, "open:a", 1, 20); /* its history has room for 10 */
     session_set_blocked(&c->s, false);
     fx_has(fx_text(c), "close 3008 slow");
-    assert_int_equal(f->hub.sub_count, 0);
+    assert_int_equal(f->hub.channels.sub_count, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }

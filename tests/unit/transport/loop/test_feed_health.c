@@ -73,7 +73,7 @@ static void without_a_majority_the_feeds_work_until_something_more_fails(void **
     struct fx *f = create(NULL);
     struct feed_health health = {0};
     look(&health, f, 8, 1);
-    f->hub.serving = false;
+    f->hub.mode.serving = false;
     look(&health, f, 8, 1);
     assert_true(health.works);
     look(&health, f, 4, 2);

@@ -72,13 +72,14 @@ static void a_client_with_many_requests_takes_turns(void **state)
     assert_int_equal(conns_open(cs, stream, &protocol_admin, &(struct conn_from){0}, NULL), DUN_OK);
     for (int i = 0; i < REQUESTS; i++)
         dun_buf_str(&input, "GET /metrics HTTP/1.1\r\nHost: h\r\n\r\n");
-    f->hub.unread_bytes += HUB_UNREAD_MAX; /* others', so that a few answers are enough for it */
+    f->hub.sessions.unread_bytes +=
+        HUB_UNREAD_MAX; /* others', so that a few answers are enough for it */
     uint32_t turns = 0;
     for (uint32_t before = 0; conns_read_next(cs); before = answers(), turns++) {
         conns_write(cs);
         assert_in_range(answers() - before, 0, REQUESTS / 2);
     }
-    f->hub.unread_bytes -= HUB_UNREAD_MAX;
+    f->hub.sessions.unread_bytes -= HUB_UNREAD_MAX;
     assert_int_equal(answers(), REQUESTS);
     assert_true(turns > 2);
     conns_close(cs);

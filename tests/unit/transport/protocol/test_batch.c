@@ -25,7 +25,7 @@ static void feed_in_reads(struct fx_client *c, const struct dun_buf *b)
 {
     for (size_t at = 0; at < b->len; at += READ) {
         fx_feed(c, b->data + at, b->len - at < READ ? b->len - at : READ);
-        assert_true(c->f->hub.held_bytes <= HELD_MAX);
+        assert_true(c->f->hub.sessions.held_bytes <= HELD_MAX);
     }
 }
 
@@ -45,7 +45,7 @@ static void a_message_is_run_as_it_arrives(void **state)
         if (compressed) frame.data[0] |= WS_COMPRESSED;
         feed_in_reads(c, &frame);
         assert_int_equal(c->s.sub_count, SUBS);
-        assert_int_equal(f->hub.held_bytes, 0);
+        assert_int_equal(f->hub.sessions.held_bytes, 0);
         dun_buf_deinit(&text);
         dun_buf_deinit(&packed);
         dun_buf_deinit(&frame);
@@ -96,7 +96,7 @@ static void a_post_is_handed_on_as_it_arrives(void **state)
         fx_feed(poster, post.data + at, post.len - at < READ ? post.len - at : READ);
         while (stream->s.held)
             session_resume(&stream->s);
-        assert_true(f->hub.held_bytes <= HELD_MAX);
+        assert_true(f->hub.sessions.held_bytes <= HELD_MAX);
     }
     const char *responses = fx_http(poster);
     fx_has(responses, "HTTP/1.1 204");

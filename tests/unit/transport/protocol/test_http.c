@@ -141,8 +141,8 @@ static void a_stopping_peer_ends_each_connection_with_its_answer(void **state)
     struct fx *f = fx_create();
     struct fx_client *waits = fx_client(f), *late = fx_client(f), *idle = fx_client(f);
     request(waits, "POST /api/publish HTTP/1.1\r\n", "{\"channel\":\"a\",\"data\":1}", false);
-    f->hub.serving = false;
-    f->hub.stopping = true;
+    f->hub.mode.serving = false;
+    f->hub.mode.stopping = true;
     request(late, "POST /api/publish HTTP/1.1\r\n", "{\"channel\":\"a\",\"data\":2}", false);
     const char *t = fx_http(late);
     fx_has(t, "\"code\":100"); /* temporary, and not published */
@@ -244,7 +244,7 @@ static void an_unready_peer_says_so(void **state)
     fx_has(t, "HTTP/1.1 200 "); /* so that EventSource comes back */
     assert_int_equal(c->s.phase, SESSION_FINISHING);
     fx_client_destroy(c);
-    assert_int_equal(f->hub.client_count, 0);
+    assert_int_equal(f->hub.clients.count, 0);
     fx_destroy(f);
 }
 
@@ -556,7 +556,7 @@ static void a_stream_resumes_after_the_last_event_id(void **state)
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct fx_client *c = fx_client(f);
         request(c, t[i].head, NULL, false);
-        if (f->hub.waiting > 0) fx_barrier(f, DUN_OK);
+        if (f->hub.waits.of_sessions > 0) fx_barrier(f, DUN_OK);
         const char *got = fx_http(c);
         if (strstr(got, t[i].has) == NULL || strstr(got, t[i].lacks) != NULL)
             fail_msg("row %zu: got %s", i, got);
@@ -691,7 +691,7 @@ static void absurd_positions_resume_nowhere_and_say_so(void **state)
         fx_publish_many(f, "a", 1, 3);
         snprintf(head, sizeof head, "GET /events/a HTTP/1.1\r\nLast-Event-ID: %s\r\n", t[i].id);
         request(c, head, NULL, false);
-        if (f->hub.waiting > 0) fx_barrier(f, DUN_OK);
+        if (f->hub.waits.of_sessions > 0) fx_barrier(f, DUN_OK);
         const char *got = fx_http(c);
         if (strstr(got, t[i].want) == NULL) fail_msg("row %zu: got %s", i, got);
         fx_publish(f, "a", "4"); /* and the stream goes on */
@@ -717,7 +717,7 @@ static void a_request_that_never_ends_is_cut_off(void **state)
         }
         assert_int_equal(c->s.phase, SESSION_ABORTED);
         fx_client_destroy(c);
-        assert_int_equal(f->hub.held_bytes, 0);
+        assert_int_equal(f->hub.sessions.held_bytes, 0);
         fx_destroy(f);
     }
 }
@@ -788,7 +788,7 @@ static void half_read_bodies_are_bounded_and_the_oldest_pay(void **state)
         c[i] = fx_client(f);
         fx_feed(c[i], head, sizeof head - 1);
         fx_feed(c[i], spaces, BODY - 2);
-        assert_true(f->hub.held_bytes <= HUB_HELD_MAX);
+        assert_true(f->hub.sessions.held_bytes <= HUB_HELD_MAX);
         if (i % 50 == 0) fx_time(f, 1000);
         assert_int_equal(c[i]->s.phase, SESSION_OPEN); /* not whoever sends now */
     }
@@ -799,7 +799,7 @@ static void half_read_bodies_are_bounded_and_the_oldest_pay(void **state)
         fx_client_destroy(c[i]);
     }
     assert_true(aborted > 0 && aborted < CLIENTS);
-    assert_int_equal(f->hub.held_bytes, 0);
+    assert_int_equal(f->hub.sessions.held_bytes, 0);
     dun_free(spaces);
     fx_destroy(f);
 }

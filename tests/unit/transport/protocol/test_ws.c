@@ -16,8 +16,8 @@ static void commands_batched_with_connect_are_answered_in_order(void **state)
     fx_has(t, "\"ping\":25");
     fx_has(t, "\"pong\":true");
     fx_has(t, "\"epoch\":\"abc\"");
-    assert_int_equal(f->hub.sub_count, 0);
-    assert_int_equal(f->hub.channels.count, 0);
+    assert_int_equal(f->hub.channels.sub_count, 0);
+    assert_int_equal(f->hub.channels.by_name.count, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -128,7 +128,7 @@ static void recovery_gives_exactly_what_was_missed_or_says_why_not(void **state)
                  "\"offset\":%d}}",
                  t[i].channel, t[i].epoch, t[i].offset);
         fx_say(c, say);
-        if (f->hub.waiting > 0) fx_barrier(f, DUN_OK);
+        if (f->hub.waits.of_sessions > 0) fx_barrier(f, DUN_OK);
         const char *got = fx_text(c);
         print_message("row %zu\n", i);
         fx_has(got, "\"was_recovering\":true");
@@ -153,7 +153,7 @@ static void an_unrecoverable_position_is_an_error_for_those_who_ask(void **state
     fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"short:a\",\"recover\":true,\"epoch\":\"abc\","
               "\"offset\":1,\"flag\":3}}");
     fx_has(fx_text(c), "{\"id\":2,\"error\":{\"code\":112,");
-    assert_int_equal(f->hub.sub_count, 0);
+    assert_int_equal(f->hub.channels.sub_count, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -214,7 +214,7 @@ static void a_client_that_the_log_left_behind_is_told(void **state)
     session_set_blocked(&c->s, false);
     assert_string_equal(fx_text(c), "{\"push\":{\"channel\":\"short:a\",\"unsubscribe\":{\"code\":"
                                     "2500,\"reason\":\"insufficient state\"}}}");
-    assert_int_equal(f->hub.sub_count, 0);
+    assert_int_equal(f->hub.channels.sub_count, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -281,7 +281,7 @@ static void publishes_are_answered_when_they_are_committed(void **state)
                         "{\"id\":3,\"error\":{\"code\":1000,\"message\":\"outcome unknown\"}}\n"
                         "{\"id\":2,\"publish\":{}}");
     fx_client_destroy(c);
-    assert_int_equal(f->hub.pending_count, 0);
+    assert_int_equal(f->hub.pending.count, 0);
     fx_destroy(f);
 }
 
@@ -293,9 +293,9 @@ static void an_answer_for_a_client_that_left_reaches_nobody(void **state)
     fx_say(c, "{\"id\":2,\"publish\":{\"channel\":\"a\",\"data\":1}}");
     fx_client_destroy(c);
     struct node_reply r = {.cookie = f->cookies[0]};
-    assert_int_equal(f->hub.pending_count, 1);
+    assert_int_equal(f->hub.pending.count, 1);
     hub_replied(&f->hub, &r);
-    assert_int_equal(f->hub.pending_count, 0);
+    assert_int_equal(f->hub.pending.count, 0);
     struct fx_client *d = fx_ws(f, true);
     fx_say(d, "{\"id\":9,\"publish\":{\"channel\":\"a\",\"data\":1}}");
     assert_int_not_equal(f->cookies[1], f->cookies[0]); /* the same slot, another generation */
@@ -618,7 +618,7 @@ static void garbage_behind_the_upgrade_is_a_protocol_error(void **state)
     assert_int_equal(c->s.phase, SESSION_FINISHING);
     dun_buf_deinit(&b);
     fx_client_destroy(c);
-    assert_int_equal(f->hub.client_count, 0);
+    assert_int_equal(f->hub.clients.count, 0);
     fx_destroy(f);
 }
 
@@ -634,9 +634,9 @@ static void fragments_count_as_half_read_input(void **state)
     b.data[0] &= 0x7f; /* not the last fragment */
     fx_feed(c, b.data, b.len);
     assert_int_equal(c->s.extra->in.len, 0);
-    assert_true(f->hub.held_bytes >= PART);
+    assert_true(f->hub.sessions.held_bytes >= PART);
     fx_client_destroy(c);
-    assert_int_equal(f->hub.held_bytes, 0);
+    assert_int_equal(f->hub.sessions.held_bytes, 0);
     dun_buf_deinit(&b);
     dun_free(part);
     fx_destroy(f);
@@ -669,7 +669,7 @@ static void clients_that_hold_fragments_end_before_those_still_sending(void **st
     struct fx_client *honest = fx_client(f);
     fx_feed(honest, head, sizeof head - 1);
     fx_feed(honest, bytes, BODY);
-    assert_true(f->hub.held_bytes <= HUB_HELD_MAX);
+    assert_true(f->hub.sessions.held_bytes <= HUB_HELD_MAX);
     assert_int_equal(honest->s.phase, SESSION_OPEN);
     fx_client_destroy(honest);
     for (int i = 0; i < CLIENTS; i++)
@@ -695,7 +695,7 @@ static void half_a_frame_does_not_keep_a_client_alive(void **state)
     assert_int_equal(d->s.phase, SESSION_ABORTED);
     fx_client_destroy(c);
     fx_client_destroy(d);
-    assert_int_equal(f->hub.held_bytes, 0);
+    assert_int_equal(f->hub.sessions.held_bytes, 0);
     fx_destroy(f);
 }
 
@@ -725,7 +725,7 @@ static void history_reads_both_ways(void **state)
         char say[160];
         snprintf(say, sizeof say, "{\"id\":2,\"history\":{\"channel\":\"a\",%s}}", t[i].say);
         fx_say(c, say);
-        if (f->hub.waiting > 0) fx_barrier(f, DUN_OK);
+        if (f->hub.waits.of_sessions > 0) fx_barrier(f, DUN_OK);
         const char *got = fx_text(c), *p = got;
         int count = 0, first = 0, last = 0;
         while ((p = strstr(p, "{\"data\":")) != NULL) {

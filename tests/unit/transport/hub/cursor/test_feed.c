@@ -829,8 +829,8 @@ static void nobody_is_placed_while_unread_history_may_move_the_key(void **state)
 
 static void lose_majority(struct fx *f)
 {
-    f->hub.serving = false;
-    f->hub.stale = f->hub.feeds_only = f->hub.sheds = true;
+    f->hub.mode.serving = false;
+    f->hub.mode.stale = f->hub.mode.feeds_only = f->hub.mode.sheds = true;
 }
 
 static void a_peer_without_a_majority_keeps_only_the_clients_of_feeds(void **state)

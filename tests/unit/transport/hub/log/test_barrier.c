@@ -106,7 +106,7 @@ static void a_log_not_proven_current_sends_its_clients_on(void **state)
         assert_string_equal(fx_http(d), ": insufficient state\n\n");
         assert_int_equal(d->s.phase, SESSION_FINISHING); /* EventSource comes back by itself */
         fx_has(fx_http(h), "HTTP/1.1 503 ");
-        assert_int_equal(f->hub.waiting, 0);
+        assert_int_equal(f->hub.waits.of_sessions, 0);
         fx_client_destroy(c);
         fx_client_destroy(d);
         fx_client_destroy(h);
@@ -159,7 +159,7 @@ static void clients_of_a_group_share_a_barrier(void **state)
         if (i < 2) assert_false(hub_barriers(&f->hub));
     }
     assert_int_equal(f->submit_count, 1);
-    assert_int_equal(f->hub.waiting, 6);
+    assert_int_equal(f->hub.waits.of_sessions, 6);
     fx_client_destroy(c[5]); /* while it waits */
     fx_barrier(f, DUN_OK);
     fx_has(fx_text(c[0]), "\"subscribe\"");
@@ -218,7 +218,7 @@ static void answers_that_waited_together_are_bounded_together(void **state)
     fx_publish(f, "a", data); /* which the log lacked */
     dun_free(data);
     fx_barrier(f, DUN_OK);
-    assert_int_equal(f->hub.waiting, 0);
+    assert_int_equal(f->hub.waits.of_sessions, 0);
     assert_in_range(c->s.out_bytes, SESSION_OUT_MAX, SESSION_OUT_MAX + MESSAGES * (BYTES + 100));
     fx_has(fx_text(c), "{\"id\":2,\"error\":{\"code\":111,");
     fx_client_destroy(c);
@@ -246,13 +246,13 @@ static void waiting_questions_are_bounded_for_a_client_and_in_all(void **state)
         fx_has(fx_text(c[i]), "\"code\":111,");
     }
     dun_buf_deinit(&all);
-    assert_int_equal(f->hub.waiting, DUN_PENDING_MAX);
+    assert_int_equal(f->hub.waits.of_sessions, DUN_PENDING_MAX);
     c[CLIENTS] = fx_ws(f, true);
     fx_say(c[CLIENTS], question);
     fx_has(fx_text(c[CLIENTS]), "\"code\":111,");
     for (int i = 0; i <= CLIENTS; i++)
         fx_client_destroy(c[i]);
-    assert_int_equal(f->hub.waiting, 0);
+    assert_int_equal(f->hub.waits.of_sessions, 0);
     fx_destroy(f);
 }
 
@@ -261,11 +261,11 @@ static void a_subscribe_by_the_api_that_cannot_wait_leaves_the_client_connected(
     (void)state;
     struct fx *f = fx_create();
     struct fx_client *c = fx_ws(f, true);
-    f->hub.waiting = DUN_PENDING_MAX;
+    f->hub.waits.of_sessions = DUN_PENDING_MAX;
     assert_false(c->s.proto->subscribe(
         &c->s, dun_slice_str("a"),
         dun_slice_str("{\"recover_since\":{\"epoch\":\"abc\",\"offset\":2}}")));
-    f->hub.waiting = 0;
+    f->hub.waits.of_sessions = 0;
     assert_int_equal(c->s.phase, SESSION_OPEN);
     assert_int_equal(c->s.sub_count, 0);
     fx_client_destroy(c);
@@ -287,7 +287,7 @@ static void unsubscribing_a_waiting_subscribe_answers_both(void **state)
     fx_has(t, "{\"id\":4,\"subscribe\":");
     fx_barrier(f, DUN_OK);
     assert_string_equal(fx_text(c), "");
-    assert_int_equal(f->hub.sub_count, 1);
+    assert_int_equal(f->hub.channels.sub_count, 1);
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -346,8 +346,8 @@ static void an_unready_peer_delivers_and_keeps_a_client_whose_subscribe_fails(vo
     struct fx_client *c = fx_ws(f, true);
     fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"a\"}}");
     fx_has(fx_text(c), "\"subscribe\"");
-    f->hub.serving = false;
-    f->hub.stale = true;
+    f->hub.mode.serving = false;
+    f->hub.mode.stale = true;
     fx_say(c, "{\"id\":3,\"subscribe\":{\"channel\":\"b\"}}");
     hub_barriers(&f->hub);
     assert_string_equal(fx_text(c), "");

@@ -133,7 +133,7 @@ static void only_clients_have_a_limit_on_barriers_without_a_rest(void **state)
         apply_barrier(f);
     }
     assert_int_equal(f->submit_count, READS + BURST);
-    assert_int_equal(f->hub.waiting, READS - BURST);
+    assert_int_equal(f->hub.waits.of_sessions, READS - BURST);
     fx_client_destroy(c);
     fx_client_destroy(api);
     fx_destroy(f);
@@ -150,10 +150,10 @@ static void many_readers_of_one_barrier_are_answered_over_several_turns(void **s
     fx_say(gone, history_of_a);
     fx_barrier(f, DUN_OK);
     fx_client_destroy(gone);
-    assert_in_range(f->hub.waiting, READS / 2, READS - 1);
+    assert_in_range(f->hub.waits.of_sessions, READS / 2, READS - 1);
     while (hub_barriers(&f->hub))
         hub_check(&f->hub);
-    assert_int_equal(f->hub.waiting, 0);
+    assert_int_equal(f->hub.waits.of_sessions, 0);
     assert_int_equal(f->submit_count, 1);
     fx_lacks(fx_text(c), "error");
     fx_client_destroy(c);

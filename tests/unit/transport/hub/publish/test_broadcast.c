@@ -52,7 +52,7 @@ static void large_messages_go_out_as_others_commit(void **state)
     }
     assert_int_equal(f->submit_count, CHANNELS);
     assert_int_equal(count(fx_http(c), "\"offset\":1"), CHANNELS);
-    assert_int_equal(f->hub.broadcast_bytes + f->hub.bulk_bytes, 0);
+    assert_int_equal(f->hub.broadcasts.bytes + f->hub.pending.bulk_bytes, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -63,12 +63,12 @@ static void a_group_keeps_room_for_others(void **state)
     struct fx *f = fx_create();
     f->options.group_count = 1;
     hub_log_init(&f->hub, NULL);
-    f->hub.bulk_count[0] = DUN_INFLIGHT_MAX / 2 - 1; /* as if of an earlier broadcast */
+    f->hub.pending.bulk_count[0] = DUN_INFLIGHT_MAX / 2 - 1; /* as if of an earlier broadcast */
     struct fx_client *c = broadcast(f, "c", 3, 1);
     assert_int_equal(f->submit_count, 1);
     reply(f, 0, DUN_OK);
     assert_int_equal(f->submit_count, 2);
-    f->hub.bulk_count[0] = 1;
+    f->hub.pending.bulk_count[0] = 1;
     reply(f, 1, DUN_OK);
     reply(f, 2, DUN_OK);
     assert_int_equal(count(fx_http(c), "\"offset\":1"), 3);
@@ -101,7 +101,7 @@ static void it_goes_on_when_its_client_has_gone(void **state)
     for (uint32_t i = 0; i < f->submit_count; i++)
         reply(f, i, DUN_OK);
     assert_int_equal(f->submit_count, CHANNELS);
-    assert_int_equal(f->hub.broadcast_bytes + f->hub.bulk_bytes, 0);
+    assert_int_equal(f->hub.broadcasts.bytes + f->hub.pending.bulk_bytes, 0);
     fx_destroy(f);
 }
 
@@ -124,11 +124,11 @@ static void too_many_that_wait_are_refused_whole(void **state)
 {
     (void)state;
     struct fx *f = fx_create();
-    f->hub.broadcast_bytes = 64 << 20;
+    f->hub.broadcasts.bytes = 64 << 20;
     struct fx_client *c = broadcast(f, "c", 3, SIZE);
     assert_int_equal(f->submit_count, 0);
     fx_has(fx_http(c), "{\"error\":{\"code\":111,");
-    f->hub.broadcast_bytes = 0;
+    f->hub.broadcasts.bytes = 0;
     fx_client_destroy(c);
     fx_destroy(f);
 }
@@ -203,7 +203,7 @@ static void a_pipelined_batch_takes_the_same_room(void **state)
     struct fx *f = fx_create();
     f->options.group_count = 1;
     hub_log_init(&f->hub, NULL);
-    f->hub.bulk_count[0] = DUN_INFLIGHT_MAX / 2 - 2;
+    f->hub.pending.bulk_count[0] = DUN_INFLIGHT_MAX / 2 - 2;
     struct fx_client *c = fx_client(f);
     int n = snprintf(text, sizeof text,
                      "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
@@ -219,7 +219,7 @@ static void a_pipelined_batch_takes_the_same_room(void **state)
     fx_has(answer, "{\"replies\":[{\"publish\":");
     fx_has(answer, "}},{\"error\":");
     assert_int_equal(count(answer, "\"offset\":1"), 2);
-    assert_int_equal(f->hub.bulk_bytes, 0);
+    assert_int_equal(f->hub.pending.bulk_bytes, 0);
     fx_client_destroy(c);
     fx_destroy(f);
 }
