@@ -8,9 +8,9 @@
 #include "transport/hub/bus/relay.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/backfill.h"
+#include "transport/hub/cursor/cursor.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round.h"
-#include "transport/hub/cursor/sub.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish/broadcast.h"
@@ -92,6 +92,13 @@ void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms)
     if (h->sessions.wheel_s == 0) h->sessions.wheel_s = h->now_ms / 1000;
 }
 
+static void tick_flows(struct hub *h)
+{
+    if (h->sessions.wheel_s == session_now_s(h)) return; /* once a second */
+    DUN_LIST_EACH_SAFE (f, &h->flows, struct flow, in_hub)
+        if (flow_tick(f) && !sub_any_behind(f->owner)) flow_end(f->owner);
+}
+
 void hub_tick(struct hub *h)
 {
     if (h->hooks.tick != NULL) h->hooks.tick(h);
@@ -102,7 +109,7 @@ void hub_tick(struct hub *h)
         hub_lag(b->sub->owner);
     round_tick(h);
     pattern_logs_trim(h->sources.trees.patterns, h->now_ms);
-    flow_tick(h);
+    tick_flows(h);
     session_tick(h);
     hub_channel_tick(h);
     holds_tick(h);
@@ -333,13 +340,14 @@ void hub_feeds_changed(struct hub *h)
 static bool is_ready(const struct sub *sub)
 {
     return sub->behind && !sub->channel->opening && !backfill_waits(sub->extra->backfill) &&
-           !round_waits(sub) && !flow_holds(sub);
+           !round_waits(sub) && !(sub->channel->history && flow_holds(sub->owner));
 }
 
 /* Returns the cursor by which @sub can catch up now, or NULL. The parts of a pattern take turns. */
 static struct sub *ready_cursor(struct sub *sub, uint32_t *turn)
 {
     const struct parts *p = sub->extra->parts;
+    if (sub->paused) return NULL;
     if (!sub->channel->has_parts || sub->extra->round != NULL) return is_ready(sub) ? sub : NULL;
     for (uint32_t i = 0; sub->started && i < p->count; i++) {
         *turn = (p->turn + i) % p->count;

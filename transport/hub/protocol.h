@@ -47,8 +47,8 @@ struct hub_encoding {
     void (*joined)(const struct hub_encoding *by, struct dun_slice channel,
                    const struct hub_client *who, bool joined, struct dun_buf *out);
     /* Adds output that differs for each session, before the shared bytes of a message. The cursor
-     * is already at that message. NULL: there is none. */
-    void (*precede)(struct session *s);
+     * of @sub is already at that message. NULL: there is none. */
+    void (*precede)(struct session *s, struct sub *sub);
     /* For subscriptions that have had the message before; NULL: they get all messages whole. */
     const struct hub_encoding *changes;
     /* As message(), for a pattern whose epoch changes with each message (parts.h). NULL: precede() gives
@@ -88,6 +88,10 @@ struct protocol {
     /* Sends something that the client confirms when it reads it; then call flow_confirm(). false:
      * this client cannot. NULL: none of its clients can. */
     bool (*probe)(struct session *s);
+    /* Whether the client can take @m now. If not, @m waits in its log until sub_wake(). The hub may
+     * ask more than once, or then send nothing, so count messages in precede(). It does not ask about
+     * messages that no history keeps. NULL: the client always can. */
+    bool (*may_send)(const struct sub *sub, const struct store_msg *m);
     /* Called between two messages, about once in SESSION_STRIDE bytes of output. May be NULL. */
     void (*stride)(struct session *s);
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no

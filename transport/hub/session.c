@@ -13,7 +13,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 #include "transport/hub/log/quota.h"
 #include "transport/hub/log/wait.h"
 #include "transport/hub/options.h"

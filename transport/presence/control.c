@@ -7,7 +7,7 @@
 #include "transport/codec/json.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/bus/relay.h"
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 #include "transport/presence/client_index.h"
 #include "transport/presence/state.h"
 

@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_PRESENCE_FRESHNESS_H
 #define DUN_TRANSPORT_PRESENCE_FRESHNESS_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 /* Results of queries up to @number are too old for this subscriber; see query.c (2). */
 void freshness_set_stale_query(struct sub *sub, uint64_t number);

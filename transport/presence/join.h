@@ -5,7 +5,7 @@
 #ifndef DUN_TRANSPORT_PRESENCE_JOIN_H
 #define DUN_TRANSPORT_PRESENCE_JOIN_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 /* Only a client with an identity is present in a channel; see identify() in hub/protocol.h.
  * A quiet client can be sent no push, not even its own join, so it joins when it is unmuted. */

@@ -5,7 +5,7 @@
 #ifndef DUN_TRANSPORT_PRESENCE_MEMBER_H
 #define DUN_TRANSPORT_PRESENCE_MEMBER_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 void member_join(struct sub *sub); /* queues its join, if that is to be announced */
 void member_leave(struct sub *sub);

@@ -2,7 +2,7 @@
 #include "transport/protocol/resume.h"
 
 #include "transport/codec/json.h"
-#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/sub.h"
 
 static const struct dun_slice unknown = {(const uint8_t *)"?", 1};
 
@@ -19,7 +19,7 @@ bool resume_fits(const struct session *s)
 {
     size_t size = 0;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        size += resume_size(hub_channel_name(sub->channel)) + parts_text_size(sub);
+        size += resume_size(sub_channel(sub)) + sub_position_excess(sub);
     return size <= RESUME_MAX;
 }
 
@@ -27,19 +27,20 @@ void resume_write(const struct session *s, struct dun_buf *out)
 {
     size_t start = out->len;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
-        if (!sub_gets_gaps(sub) || !sub->numbered || sub->extra->parked != NULL) continue;
+        if (!sub_terms(sub).gets_gaps || !sub_terms(sub).numbered || sub_is_placing(sub)) continue;
         if (out->len - start > RESUME_MAX) return;
         if (out->len > start) dun_buf_byte(out, ',');
-        http_encode(out, hub_channel_name(sub->channel));
+        http_encode(out, sub_channel(sub));
         dun_buf_byte(out, ':');
-        uint64_t offset = parts_write_position(sub, out);
+        uint64_t offset = sub_write_position(sub, out);
         dun_buf_byte(out, ':');
         dun_buf_u64(out, offset);
     }
 }
 
-void resume_send_id(struct session *s)
+void resume_send_id(struct session *s, struct sub *sub)
 {
+    (void)sub;
     struct dun_buf b = {0};
     dun_buf_str(&b, "id: ");
     size_t start = b.len;

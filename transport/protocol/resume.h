@@ -18,7 +18,7 @@ bool resume_fits(const struct session *s);
 void resume_write(const struct session *s, struct dun_buf *out);
 /* Sends it as the id of the Server-Sent Event that follows; an empty id if it is over RESUME_MAX.
  */
-void resume_send_id(struct session *s);
+void resume_send_id(struct session *s, struct sub *sub);
 
 /* What the client came with, in Last-Event-ID or ?last_event_id=; empty: nothing. It is one line of
  * text, and may borrow from @scratch. */

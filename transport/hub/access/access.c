@@ -5,9 +5,10 @@
 #include "store/pattern.h"
 #include "transport/codec/json.h"
 #include "transport/hub/access/acl.h"
+#include "transport/hub/cursor/cursor.h"
 #include "transport/hub/log/log.h"
-#include "transport/hub/options.h"
 #include "transport/hub/log/quota.h"
+#include "transport/hub/options.h"
 
 /* ---- expiry ---- */
 

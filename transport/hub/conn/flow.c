@@ -1,6 +1,5 @@
 /* transport/hub/conn/flow.c: see the header. */
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/cursor/parts.h"
 
 enum {
     GROWTH_MAX = 4, /* a link may pass a short burst much faster than it passes more */
@@ -63,17 +62,10 @@ void flow_end(struct session *s)
     session_extra(s)->flow = NULL;
 }
 
-/* Without history, a message that waited would be lost. */
-static struct flow *flow_of(const struct sub *sub)
+bool flow_admits(const struct session *s, const struct store_msg *m)
 {
-    struct flow *f = sub->owner->extra->flow;
-    return f != NULL && !f->unlimited && sub->channel->history ? f : NULL;
-}
-
-bool flow_admits(const struct sub *sub, const struct store_msg *m)
-{
-    struct flow *f = flow_of(sub);
-    if (f == NULL || unconfirmed(f) + flow_bytes_of(m) <= f->window) return true;
+    struct flow *f = s->extra->flow;
+    if (f == NULL || f->unlimited || unconfirmed(f) + flow_bytes_of(m) <= f->window) return true;
     if (f->round_trip_ms != 0 && unconfirmed(f) == 0) return true;
     if (f->probe_count == 0 || unprobed(f) > 0) send_probe(f);
     f->full = !f->unlimited;
@@ -90,10 +82,10 @@ void flow_sent(struct session *s, size_t bytes)
     if (f->round_trip_ms != 0 && unprobed(f) >= f->window / 2) send_probe(f);
 }
 
-bool flow_holds(const struct sub *sub)
+bool flow_holds(const struct session *s)
 {
-    const struct flow *f = flow_of(sub);
-    return f != NULL && f->full;
+    const struct flow *f = s->extra->flow;
+    return f != NULL && !f->unlimited && f->full;
 }
 
 static void resize_window(struct flow *f, uint64_t arrived, uint64_t took_ms)
@@ -134,29 +126,17 @@ void flow_confirm(struct session *s)
     release(f);
 }
 
-static bool is_behind(const struct session *s)
-{
-    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (parts_are_behind(sub)) return true;
-    return false;
-}
-
 static uint64_t patience_ms(const struct flow *f)
 {
     return FLOW_PATIENCE_MS +
            (f->round_trip_ms == 0 ? 0 : unconfirmed(f) * 1000 / SESSION_RATE_MIN);
 }
 
-void flow_tick(struct hub *h)
+bool flow_tick(struct flow *f)
 {
-    if (h->sessions.wheel_s == session_now_s(h)) return; /* once a second */
-    DUN_LIST_EACH_SAFE (f, &h->flows, struct flow, in_hub) {
-        uint64_t idle_ms = h->now_ms - f->active_ms;
-        if (f->full && idle_ms > patience_ms(f)) {
-            f->unlimited = true;
-            release(f);
-        } else if (idle_ms > LINGER_MS && !is_behind(f->owner)) {
-            flow_end(f->owner);
-        }
-    }
+    uint64_t idle_ms = f->owner->hub->now_ms - f->active_ms;
+    if (!f->full || idle_ms <= patience_ms(f)) return idle_ms > LINGER_MS;
+    f->unlimited = true;
+    release(f);
+    return false;
 }

@@ -13,7 +13,7 @@
 #ifndef DUN_TRANSPORT_HUB_CONN_FLOW_H
 #define DUN_TRANSPORT_HUB_CONN_FLOW_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/session.h"
 
 enum {
     FLOW_FIRST_WINDOW = 12 << 10, /* a second at 100 kbit/s */
@@ -48,18 +48,19 @@ struct flow {
 size_t flow_reply_room(const struct session *s);
 /* A subscription of @s recovers, and its reply holds @bytes of messages. */
 void flow_begin(struct session *s, size_t bytes);
-/* Whether the cursor of @sub may send @m now. If not, it waits for a confirmation. */
-bool flow_admits(const struct sub *sub, const struct store_msg *m);
+/* Whether a cursor of @s may send @m now. If not, it waits for a confirmation. */
+bool flow_admits(const struct session *s, const struct store_msg *m);
 /* A cursor of @s has added @bytes to the output. */
 void flow_sent(struct session *s, size_t bytes);
-/* Whether the cursor of @sub waits for a confirmation. */
-bool flow_holds(const struct sub *sub);
+/* Whether a cursor of @s waits for a confirmation. */
+bool flow_holds(const struct session *s);
 /* The protocol has sent a ping of its own. */
 void flow_pinged(struct session *s);
 /* The client has confirmed the oldest ping or probe. */
 void flow_confirm(struct session *s);
 void flow_end(struct session *s);
-void flow_tick(struct hub *h);
+/* Call it once a second. Returns true if @f is idle, and can end unless a cursor is behind. */
+bool flow_tick(struct flow *f);
 
 /* About the size of @m on the wire. */
 static inline size_t flow_bytes_of(const struct store_msg *m)

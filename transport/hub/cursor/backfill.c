@@ -4,8 +4,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/feed_rules.h"
+#include "transport/hub/cursor/cursor.h"
 #include "transport/hub/log/log.h"
-#include "transport/hub/cursor/sub.h"
 
 enum { TAIL_MAX = 1024 /* messages taken from the log with a request */ };
 

@@ -10,7 +10,7 @@
  * (3) A session with held output subscribes to the channel of a held batch, or is dirty. */
 #include "transport/hub/cursor/coalesce.h"
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 enum {
     SUBSCRIBERS_MIN = 64,       /* at this worker */

@@ -2,7 +2,7 @@
 #include "transport/hub/cursor/holds.h"
 
 #include "store/retention/holds.h"
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 #include "transport/hub/options.h"
 
 enum { LAP_TICKS = STORE_HOLD_LAP_MS / 1000 };

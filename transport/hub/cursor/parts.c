@@ -33,7 +33,7 @@ static void write_epoch(const struct parts *p, struct dun_buf *out)
     }
 }
 
-uint64_t parts_write_position(const struct sub *sub, struct dun_buf *out)
+uint64_t sub_write_position(const struct sub *sub, struct dun_buf *out)
 {
     const struct parts *p = sub->extra->parts;
     if (p == NULL) {
@@ -45,7 +45,7 @@ uint64_t parts_write_position(const struct sub *sub, struct dun_buf *out)
     return sub->extra->round != NULL && sub->seq == 0 ? 0 : parts_sum(p);
 }
 
-size_t parts_text_size(const struct sub *sub)
+size_t sub_position_excess(const struct sub *sub)
 {
     return sub->extra->parts == NULL ? 0 : (size_t)sub->extra->parts->count * SUB_EPOCH_MAX;
 }

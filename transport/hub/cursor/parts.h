@@ -11,7 +11,7 @@
 #define DUN_TRANSPORT_HUB_CURSOR_PARTS_H
 
 #include "store/pattern/part.h"
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 enum { PARTS_PER_SESSION_MAX = 1024 };
 
@@ -39,21 +39,8 @@ static inline struct sub *parts_whole_of(struct sub *sub)
     return sub->channel->is_part ? sub->extra->parts->whole : sub;
 }
 
-/* Whether @sub, which may be any subscription, has messages to catch up on. */
-static inline bool parts_are_behind(const struct sub *sub)
-{
-    const struct parts *p = sub->extra->parts;
-    for (uint32_t i = 0; p != NULL && i < p->count; i++)
-        if (p->at[i]->behind) return true;
-    return p == NULL && sub->behind;
-}
-
-/* Appends the epoch of the position of @sub, which may be any subscription. Returns the offset. */
-uint64_t parts_write_position(const struct sub *sub, struct dun_buf *out);
 void parts_read_position(struct dun_slice epoch, uint64_t offset, struct parts_position *out);
 uint64_t parts_sum(const struct parts *p);
-/* The most that the epoch of @sub has beyond a plain one. */
-size_t parts_text_size(const struct sub *sub);
 
 /* Makes *@blob the bytes of @m, a message of the pattern of @p, whose cursors are at that message. It may
  * hold those of another subscriber, which stay if they have the same position. */

@@ -6,7 +6,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_RESUME_PARTS_H
 #define DUN_TRANSPORT_HUB_CURSOR_RESUME_PARTS_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 /* As sub_start(). */
 void resume_parts(struct sub *whole, const struct sub_resume *r);

@@ -4,8 +4,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/log/log.h"
 #include "transport/hub/cursor/parts.h"
+#include "transport/hub/log/log.h"
 
 void reply_keep_first(struct sub_start *st, uint32_t keep)
 {
@@ -128,6 +128,7 @@ static void tell_protocol(struct sub *sub, bool recover, const struct sub_start 
 
 void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
 {
+    st->delayed = sub->extra->parked != NULL;
     if (sub->channel->is_part) {
         sub_unpark(sub);
         sub->started = st->err == DUN_OK;

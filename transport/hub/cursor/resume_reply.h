@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_RESUME_REPLY_H
 #define DUN_TRANSPORT_HUB_CURSOR_RESUME_REPLY_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 /* Reads the first messages after st->from into @st, as far as the worker's budget allows. */
 void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,

@@ -9,7 +9,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_RESUME_TREE_H
 #define DUN_TRANSPORT_HUB_CURSOR_RESUME_TREE_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 void resume_tree(struct sub *sub, const struct sub_resume *r);
 

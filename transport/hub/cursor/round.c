@@ -4,9 +4,9 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/log/log.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round_state.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/log/wait.h"
 
 enum {
@@ -401,11 +401,6 @@ bool round_serves(const struct sub *sub)
 {
     return sub->extra->round != NULL ||
            (sub->conflated && (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part));
-}
-
-bool round_is_unfinished(const struct sub *sub)
-{
-    return sub->extra->round != NULL && sub->extra->round->kind != LOG_NO_ROUND;
 }
 
 bool round_waits(const struct sub *sub)

@@ -19,7 +19,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_ROUND_H
 #define DUN_TRANSPORT_HUB_CURSOR_ROUND_H
 
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 /* Fetches the values up to @top, until it is known whether @sub gets any. Then it completes the
  * subscribe that is parked. Returns false if they cannot be asked for now. */
@@ -32,8 +32,6 @@ enum round_start round_start_of(const struct sub *sub);
 void round_set_floor(struct sub *sub, uint64_t seq);
 /* Whether a round or a batch, and not the log, has the next messages of @sub. */
 bool round_serves(const struct sub *sub);
-/* Whether its client is in the middle of a round, and so has no position that it could keep. */
-bool round_is_unfinished(const struct sub *sub);
 bool round_waits(const struct sub *sub); /* for its source */
 /* As sub_catch_up(), for a subscription that round_serves(). */
 uint32_t round_catch_up(struct sub *sub, uint32_t max);

@@ -9,7 +9,7 @@
  *     session_out_room(); then the client is too slow (HUB_CLOSE_SLOW).
  * (4) If this peer has missed messages and no gap can say so, the subscription ends.
  * (5) A conflated cursor skips messages only on its way to a newer one. */
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/cursor/cursor.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -103,6 +103,13 @@ bool sub_any_in(const struct session *s, bool feed)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
         if (sub->channel->log.source->fed == feed) return true;
+    return false;
+}
+
+bool sub_any_behind(const struct session *s)
+{
+    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+        if (sub_is_behind(sub)) return true;
     return false;
 }
 
@@ -343,7 +350,7 @@ static bool send(struct sub *sub, struct store_msg *m, uint64_t epoch,
     if (m->seq != 0) sub->seq = m->seq;
     sub->epoch = epoch;
     sub->based = m->seq != 0;
-    if (by->precede != NULL) by->precede(s);
+    if (by->precede != NULL) by->precede(s, parts_whole_of(sub));
     add_messages(s, *blob);
     counter_add(&s->hub->counters, COUNTER_DELIVERED, 1);
     return true;
@@ -388,6 +395,27 @@ static void send_live(struct sub *sub, struct store_msg *m, struct hub_encoded *
         session_close(sub->owner, HUB_CLOSE_UNSUITED);
 }
 
+/* Without history, a message that waited would be lost. */
+static bool window_admits(const struct sub *sub, const struct store_msg *m)
+{
+    return !sub->channel->history || flow_admits(sub->owner, m);
+}
+
+static bool protocol_admits(struct sub *sub, const struct store_msg *m)
+{
+    const struct protocol *proto = sub->owner->proto;
+    if (proto->may_send == NULL || !sub->channel->history) return true;
+    struct sub *whole = parts_whole_of(sub);
+    whole->paused = whole->paused || !proto->may_send(whole, m);
+    return !whole->paused;
+}
+
+void sub_wake(struct sub *sub)
+{
+    if (sub->paused) hub_lag(sub->owner);
+    sub->paused = false;
+}
+
 static void too_slow(struct session *s)
 {
     if (s->phase != SESSION_OPEN) return;
@@ -423,7 +451,7 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
     const struct sub_extra *x = sub->extra;
     const struct hub_encoding *by = sub_encoding(sub);
     if (x->parked != NULL || x->backfill != NULL || x->filter != NULL || x->parts != NULL ||
-        sub->conflated)
+        sub->conflated || s->proto->may_send != NULL)
         return false;
     if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
     return !sub->behind && sub->epoch == first->epoch && first->prev_seq <= sub->seq &&
@@ -507,7 +535,7 @@ static bool send_conflated(struct sub *sub, struct store_msg *m, struct hub_enco
 {
     struct session *s = sub->owner;
     if (s->extra->flow == NULL) flow_begin(s, 0);
-    if (!flow_admits(sub, m)) return false;
+    if (!window_admits(sub, m)) return false;
     if (m->prev_seq > sub->seq) counter_add(&s->hub->counters, COUNTER_CONFLATED, 1);
     send_live(sub, m, encoded);
     if (s->phase == SESSION_OPEN) flow_sent(s, m->channel_len + flow_bytes_of(m));
@@ -540,11 +568,12 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
     bool next = (follows || (m->epoch == sub->epoch && adjoins)) && !log_is_hole(m);
     uint32_t max = sub->channel->history ? room_with_history(sub) : room_without_history(s);
     bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);
-    if (next && room && !sub->conflated) {
+    room = next && room && protocol_admits(sub, m);
+    if (room && !sub->conflated) {
         send_live(sub, m, encoded);
         return;
     }
-    if (next && room && send_conflated(sub, m, encoded)) return;
+    if (room && send_conflated(sub, m, encoded)) return;
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
     if (sub->channel->log.source->sparse && m->epoch == sub->epoch && adjoins)
         sub_skip_to(sub, sub->epoch, m->seq - 1);
@@ -651,9 +680,10 @@ static uint32_t catch_up_by(struct sub *sub, struct store_msg *m, uint64_t epoch
     return spent == 0 ? 0 : spent + filtering;
 }
 
-bool sub_has_room(const struct sub *sub, const struct store_msg *m)
+bool sub_has_room(struct sub *sub, const struct store_msg *m)
 {
-    return sub->owner->out_bytes < room_with_history(sub) && flow_admits(sub, m);
+    return sub->owner->out_bytes < room_with_history(sub) && protocol_admits(sub, m) &&
+           window_admits(sub, m);
 }
 
 /* ---- behind the log of a feed ---- */

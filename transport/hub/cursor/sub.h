@@ -26,6 +26,7 @@ struct sub_start {
                   * DUN_E_FULL: this edge has no room for the channel */
     /* May explain DUN_E_IO to the client. It does explain DUN_E_CONFIG, which no retry cures. */
     const char *why;
+    bool delayed; /* sub_start() has returned before this answer */
     uint64_t epoch, top;
     uint64_t from;           /* the client continues after this message */
     bool recovered;          /* nothing after the position it came with is lost */
@@ -42,97 +43,48 @@ struct sub_options {
     struct dun_slice chan_info, data;
 };
 
-struct backfill;
-struct parts;
-struct round;
+/* ---- what a protocol may know of a subscription ---- */
 
-/* The state that a plain subscription does not need. It is allocated while any of it is set. */
-struct sub_extra {
-    uint64_t expires_s;                  /* wall clock; 0 = never */
-    const struct hub_encoding *encoding; /* of its messages; NULL: that of the session */
-    struct waiter *parked;               /* sub_start() has not answered yet */
-    struct backfill *backfill;           /* what the cursor gets before it goes on in the log */
-    struct round *round;                 /* likewise, in a tree; see round.h */
-    struct parts *parts;        /* of a pattern over a feed, in the whole and in each part */
-    struct dun_blob *filter;    /* of messages, see filter.h; NULL: it gets all */
-    struct dun_blob *chan_info; /* JSON of its token; NULL = none */
-    struct dun_blob *data;      /* JSON for the answer to its subscribe; likewise */
+struct sub_terms {
+    bool recoverable, positioned; /* as in sub_options */
+    bool numbered;                /* its messages bear their positions */
+    bool gets_gaps;               /* it is told when it misses messages */
+    bool sparse;                  /* its offsets may skip although nothing is lost */
+    bool
+        has_parts; /* it is a pattern over a feed, whose epoch only sub_write_position() can tell */
+    bool has_encoding;     /* of its own; see sub_set_delivery() */
+    struct dun_slice data; /* until sub_drop_data() */
 };
 
-struct sub {
-    struct dun_slist_node in_session;
-    struct session *owner;
-    struct hub_channel *channel;
-    struct dun_list_node in_channel;
-    uint64_t seq, epoch; /* the cursor, with `based` and `behind`; only the hub writes it */
-    uint64_t tag;        /* the protocol's own */
-    /* Never NULL: subscriptions without their own share an empty one. */
-    union {
-        const struct sub_extra *extra;
-        struct sub_extra *own_extra;
-    };
-    bool recoverable : 1, positioned : 1;
-    bool numbered : 1; /* its messages bear their positions; a reload does not change that */
-    bool resumed : 1;  /* it came with a position, so it is told of gaps even if not positioned */
-    bool based : 1; /* the client has the message at seq, so the next one may be told as a change */
-    bool behind : 1;  /* the log has more for it */
-    bool started : 1; /* sub_start() has placed its cursor */
-    bool listed : 1,
-        announced : 1;  /* others see it in presence; they are told of its join and leave */
-    bool conflated : 1; /* it is owed only the newest message; see conflate.h */
-    bool had_turn : 1;  /* conflated, and it has caught up in the present rotation; see hub.c */
-    bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
+/* The last message that was added to the client's output. */
+struct sub_position {
+    uint64_t epoch, seq;
 };
-
-/* Is the subscriber told when it misses messages? */
-static inline bool sub_gets_gaps(const struct sub *sub)
-{
-    return sub->positioned || sub->resumed;
-}
 
 /* The subscriptions of a session, newest first. NULL: there is none, or no further one. */
-static inline struct sub *sub_first(const struct session *s)
-{
-    return DUN_ITEM(dun_slist_first(&s->subs), struct sub, in_session);
-}
+struct sub *sub_first(const struct session *s);
+struct sub *sub_next(const struct sub *sub);
+struct session *sub_session(const struct sub *sub);
+struct dun_slice sub_channel(const struct sub *sub);
+const struct hub_namespace *sub_namespace(const struct sub *sub);
+struct sub_terms sub_terms(const struct sub *sub);
+uint64_t sub_expires_s(const struct sub *sub); /* wall clock; 0 = never */
+uint64_t sub_tag(const struct sub *sub);       /* the protocol's own bits */
+void sub_add_tag(struct sub *sub, uint64_t bits);
+struct sub_position sub_position(const struct sub *sub);
+/* Appends the epoch by which the client can resume, and returns the offset. */
+uint64_t sub_write_position(const struct sub *sub, struct dun_buf *out);
+/* The most bytes by which that epoch is longer than a plain one. */
+size_t sub_position_excess(const struct sub *sub);
+bool sub_is_placing(const struct sub *sub); /* its subscribe has not succeeded yet */
+bool sub_is_behind(const struct sub *sub);  /* it has messages to catch up on */
+/* Whether its client is in the middle of a round of values, and so has no position that it could keep. */
+bool sub_is_in_round(const struct sub *sub);
 
-static inline struct sub *sub_next(const struct sub *sub)
-{
-    return DUN_ITEM(dun_slist_next(&sub->owner->subs, &sub->in_session), struct sub, in_session);
-}
-
-/* The same for the subscriptions of a channel. @c may be NULL. */
-static inline struct sub *sub_first_in(const struct hub_channel *c)
-{
-    return c == NULL ? NULL : DUN_ITEM(dun_list_first(&c->subs), struct sub, in_channel);
-}
-
-static inline struct sub *sub_next_in_channel(const struct sub *sub)
-{
-    return DUN_ITEM(dun_list_next(&sub->channel->subs, &sub->in_channel), struct sub, in_channel);
-}
-
-/* The subscriptions of a channel that get joins and leaves, newest first. They are kept at the end
- * of the channel's list, so this walk skips the others at no cost in memory. @c may be NULL. */
-static inline struct sub *sub_first_with_joins(const struct hub_channel *c)
-{
-    struct sub *sub = c == NULL ? NULL : DUN_ITEM(dun_list_last(&c->subs), struct sub, in_channel);
-    return sub != NULL && sub->joins ? sub : NULL;
-}
-
-static inline struct sub *sub_next_with_joins(const struct sub *sub)
-{
-    struct sub *next =
-        DUN_ITEM(dun_list_prev(&sub->channel->subs, &sub->in_channel), struct sub, in_channel);
-    return next != NULL && next->joins ? next : NULL;
-}
+/* ---- what it may do ---- */
 
 /* NULL: @s is not subscribed to it. */
 struct sub *sub_find(const struct session *s, struct dun_slice channel);
-/* Returns true if @s has a subscription to a feed's channel, or without @feed, to any other. */
-bool sub_any_in(const struct session *s, bool feed);
-/* Returns true if this peer serves only feeds, and the client of @sub has subscriptions to them. */
-bool sub_is_beside_feeds(const struct sub *sub);
 /* Whether @s stays within SUB_FILTERS_MAX and SUB_INFOS_MAX with so many more bytes.
  * @renewed: the subscription whose chan_info is replaced, or NULL. */
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed);
@@ -164,61 +116,10 @@ void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds);
 void sub_skip_gap(struct sub *sub, const struct sub_gap *gap);
 /* Returns true if @m passes the subscriber's filter. */
 bool sub_wants(const struct sub *sub, const struct store_msg *m);
-/* Where each message is the whole state, the newest one makes up for all that a client has missed.
- * Not with a filter, which the newest may not pass. */
-static inline bool sub_needs_only_newest(const struct sub *sub)
-{
-    if (sub->channel->is_part) return false; /* its messages are of many channels */
-    return sub->conflated ||
-           (sub->channel->ns->force_recovery_mode != 0 && sub->extra->filter == NULL);
-}
-/* Returns the seq after which @sub goes on when it has lost its place in the log at @pos. Where the
- * newest message is the channel's state, that is before this message, unless it is known to be gone. */
-static inline uint64_t sub_after_gap(const struct sub *sub, const struct store_position *pos)
-{
-    const struct hub_channel *c = sub->channel;
-    bool is_state = (c->ns->last_value || sub->conflated) && !c->log.source->sparse;
-    return is_state && (pos->first_seq <= pos->seq || pos->partial) ? pos->seq - 1 : log_end(pos);
-}
 /* Moves the cursors of @s that have all messages of a sparse log to where that was read.
  * false: it has no cursor in such a log whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
-/* A message that may be the cursor's next. */
-void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded);
-/* An edge's notice (store/msg.h) for a started subscription, which this may end. */
-void sub_take_notice(struct sub *sub, const struct store_msg *notice);
-/* A run: messages of one channel and epoch, each the next after the one before, and no holes. Gives
- * it as one piece to the subscribers of @c that take all of it as it is. false: there are others,
- * so offer each message too; those that have the run ignore it. */
-bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t count);
-/* Reads up to @max messages from the log, or until it is caught up or the client has enough to
- * read; returns the work done: messages and HUB_PUMP_UNITs of bytes, at least 1. The
- * subscription may be gone afterwards. */
-uint32_t sub_catch_up(struct sub *sub, uint32_t max);
-
-/* The log may have more for @sub than it was offered. */
-void sub_fall_behind(struct sub *sub);
-
-/* ---- for resume*.c and round.c ---- */
-
-struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
-/* Gives @whole, whose struct parts has room, a cursor in the log @name. Fails as sub_create(). */
-bool sub_add_part(struct sub *whole, struct dun_slice name);
-void sub_unpark(struct sub *sub); /* frees sub->extra->parked, if it is set */
-void sub_end_backfill(struct sub *sub);
-void sub_end_round(struct sub *sub);
-void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none of it is set */
-struct log_query sub_query(const struct sub *sub); /* with the position of the cursor */
-/* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
-void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq);
-const struct hub_encoding *sub_encoding(const struct sub *sub);
-/* Whether the client has room for @m, which its cursor has read from a log. */
-bool sub_has_room(const struct sub *sub, const struct store_msg *m);
-/* Sends @m, in the bytes at @blob if there are any; else it leaves them there. Returns the work done.
- * 0: the encoding cannot carry @m, which never happens in a tree. */
-uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob);
-/* Ends @sub, which has missed messages. The client keeps its other subscriptions if its protocol allows
- * that. */
-void sub_interrupt(struct sub *sub, enum hub_gap reason);
+/* The protocol's may_send() has refused a message, and may take it now. */
+void sub_wake(struct sub *sub);
 
 #endif

@@ -54,8 +54,9 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
     dun_buf_byte(out, '\n');
 }
 
-static void count_message(struct session *s)
+static void count_message(struct session *s, struct sub *sub)
 {
+    (void)sub;
     struct tail *t = s->state;
     if (t->second != session_now_s(s->hub)) t->count = 0;
     t->second = session_now_s(s->hub);

@@ -17,9 +17,8 @@ enum { SLOW_LINK_RATE = 12500 /* bytes a second: 100 kbit/s */ };
 
 static void end_sub(struct session *s, struct sub *sub, enum cmd_unsub why)
 {
-    struct cmd_push p = {.type = CMD_PUSH_UNSUBSCRIBE,
-                         .channel = hub_channel_name(sub->channel),
-                         .unsubscribe = why};
+    struct cmd_push p = {
+        .type = CMD_PUSH_UNSUBSCRIBE, .channel = sub_channel(sub), .unsubscribe = why};
     centrifuge_conn_push(s, &p);
     sub_destroy(sub);
 }
@@ -28,7 +27,7 @@ static void end_sub(struct session *s, struct sub *sub, enum cmd_unsub why)
  * connect. */
 static void restart(struct session *s, struct sub *sub)
 {
-    if ((sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
+    if ((sub_tag(sub) & CENTRIFUGE_BY_SERVER) != 0) {
         centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
     } else {
         end_sub(s, sub, CMD_UNSUB_INSUFFICIENT);
@@ -98,7 +97,7 @@ static struct dun_slice channel_of(const struct cmd *c)
 static bool awaits_tree(const struct session *s)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->extra->parked != NULL && hub_namespace_is_tree(sub->channel->ns)) return true;
+        if (sub_is_placing(sub) && hub_namespace_is_tree(sub_namespace(sub))) return true;
     return false;
 }
 
@@ -111,7 +110,7 @@ static bool follows_subscribe(const struct session *s, const struct cmd *c)
     if (in_tree && c->type == CMD_PUBLISH) return awaits_tree(s);
     if (!in_tree && s->hub->sources.cache.turn == 0) return false;
     const struct sub *sub = sub_find(s, channel_of(c));
-    return sub != NULL && sub->extra->parked != NULL;
+    return sub != NULL && sub_is_placing(sub);
 }
 
 /* A client may have more subscriptions than commands in flight, and resumes them all at once. So a
@@ -120,7 +119,7 @@ static bool awaits_room(const struct session *s, const struct cmd *c)
 {
     if (c->type != CMD_SUBSCRIBE || session_in_flight(s) < DUN_CLIENT_COMMANDS_MAX) return false;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->extra->parked != NULL) return true;
+        if (sub_is_placing(sub)) return true;
     return false;
 }
 
@@ -217,15 +216,15 @@ static void expire_subs(struct session *s)
 {
     for (struct sub *sub = sub_first(s), *next; sub != NULL; sub = next) {
         next = sub_next(sub);
-        if (sub->extra->parked != NULL) continue; /* its answer comes first */
-        if (session_left_s(s->hub, sub->extra->expires_s) == 0) end_sub(s, sub, CMD_UNSUB_EXPIRED);
+        if (sub_is_placing(sub)) continue; /* its answer comes first */
+        if (session_left_s(s->hub, sub_expires_s(sub)) == 0) end_sub(s, sub, CMD_UNSUB_EXPIRED);
     }
 }
 
 /* Where events have ids, a ping carries the positions of idle subscriptions forward. */
 static void ping(struct session *s)
 {
-    if (s->encoding->precede != NULL && sub_advance_idle(s)) s->encoding->precede(s);
+    if (s->encoding->precede != NULL && sub_advance_idle(s)) s->encoding->precede(s, NULL);
     centrifuge_conn_push(s, &(struct cmd_push){.type = CMD_PUSH_PING});
     flow_pinged(s);
 }

@@ -10,8 +10,8 @@
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/shown.h"
+#include "transport/hub/cursor/sub.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish/publish.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
@@ -118,23 +118,23 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
 {
     if (!suits(s, st->msgs, st->count)) return;
     struct dun_buf epoch = {0};
-    (void)parts_write_position(sub, &epoch);
-    struct cmd_subscribe_result r = {.recoverable = sub->recoverable,
-                                     .positioned = sub->positioned,
-                                     .was_recovering = (sub->tag & CENTRIFUGE_RECOVERING) != 0,
-                                     .recovered = st->recovered && sub->recoverable,
-                                     .delta = sub->extra->encoding != NULL,
-                                     .expires = sub->extra->expires_s != 0 &&
-                                                (sub->tag & CENTRIFUGE_BY_TOKEN) != 0,
-                                     .data = dun_blob_text(sub->extra->data),
+    (void)sub_write_position(sub, &epoch);
+    struct cmd_subscribe_result r = {.recoverable = sub_terms(sub).recoverable,
+                                     .positioned = sub_terms(sub).positioned,
+                                     .was_recovering = (sub_tag(sub) & CENTRIFUGE_RECOVERING) != 0,
+                                     .recovered = st->recovered && sub_terms(sub).recoverable,
+                                     .delta = sub_terms(sub).has_encoding,
+                                     .expires = sub_expires_s(sub) != 0 &&
+                                                (sub_tag(sub) & CENTRIFUGE_BY_TOKEN) != 0,
+                                     .data = sub_terms(sub).data,
                                      .gap_from = st->gap.from,
                                      .gap_to = st->gap.to};
-    if (r.expires) r.ttl_s = proto_token_ttl(s->hub, sub->extra->expires_s, 0);
+    if (r.expires) r.ttl_s = proto_token_ttl(s->hub, sub_expires_s(sub), 0);
     if (st->gap.reason != HUB_GAP_NONE) r.gap = dun_slice_str(hub_gap_text(st->gap.reason));
-    if (sub->positioned) {
+    if (sub_terms(sub).positioned) {
         r.epoch = dun_buf_view(&epoch);
         r.offset = st->from;
-        r.sparse = sub->channel->log.source->sparse || sub->conflated;
+        r.sparse = sub_terms(sub).sparse;
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     sub_reply_holds(sub, st, count == st->count);
@@ -144,19 +144,18 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
         if (sub_wants(sub, st->msgs[i])) pubs[r.publication_count++] = pubs[i];
     }
     r.publications = pubs;
-    if ((sub->tag & CENTRIFUGE_BY_API) != 0) {
+    if ((sub_tag(sub) & CENTRIFUGE_BY_API) != 0) {
         struct cmd_push p = {
-            .type = CMD_PUSH_SUBSCRIBE, .channel = hub_channel_name(sub->channel), .subscribe = &r};
-        if (s->encoding->precede != NULL) s->encoding->precede(s);
+            .type = CMD_PUSH_SUBSCRIBE, .channel = sub_channel(sub), .subscribe = &r};
+        if (s->encoding->precede != NULL) s->encoding->precede(s, NULL);
         centrifuge_conn_push(s, &p);
-    } else if ((sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
+    } else if ((sub_tag(sub) & CENTRIFUGE_BY_SERVER) != 0) {
         struct centrifuge_conn *conn = centrifuge_conn(s);
-        conn->framing->codec->write_sub(&conn->extra->joining->subs, hub_channel_name(sub->channel),
-                                        &r);
+        conn->framing->codec->write_sub(&conn->extra->joining->subs, sub_channel(sub), &r);
         if (centrifuge_subs_begun(s)) centrifuge_login_accept(s, conn->extra->joining->id);
     } else {
         struct cmd_result result = {
-            .id = (uint32_t)sub->tag, .type = CMD_SUBSCRIBE, .subscribe = r};
+            .id = (uint32_t)sub_tag(sub), .type = CMD_SUBSCRIBE, .subscribe = r};
         centrifuge_conn_reply(s, &result);
     }
     sub_drop_data(sub);
@@ -188,20 +187,20 @@ static void fail_start(struct session *s, uint32_t id, const struct sub_start *s
 
 void centrifuge_cmd_started(struct session *s, struct sub *sub, const struct sub_start *st)
 {
-    uint32_t id = (uint32_t)sub->tag;
-    if (st->err != DUN_OK && (sub->tag & CENTRIFUGE_BY_API) != 0) {
-        bool counted = sub->extra->parked != NULL; /* as subscribed, in the answer of the API */
+    uint32_t id = (uint32_t)sub_tag(sub);
+    if (st->err != DUN_OK && (sub_tag(sub) & CENTRIFUGE_BY_API) != 0) {
+        bool counted = st->delayed; /* as subscribed, in the answer of the API */
         sub_destroy(sub);
         if (counted) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
-    } else if (st->err != DUN_OK && (sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
+    } else if (st->err != DUN_OK && (sub_tag(sub) & CENTRIFUGE_BY_SERVER) != 0) {
         /* A connect is answered with all its subscriptions, or not at all. */
         const struct centrifuge_conn *conn = centrifuge_conn(s);
         if (!conn->refused) fail_start(s, conn->extra->joining->id, st);
     } else if (st->err != DUN_OK) {
         sub_destroy(sub);
         fail_start(s, id, st);
-    } else if (st->gap.reason != HUB_GAP_NONE && sub->recoverable &&
-               (sub->tag & CENTRIFUGE_ERROR_UNRECOVERED) != 0) {
+    } else if (st->gap.reason != HUB_GAP_NONE && sub_terms(sub).recoverable &&
+               (sub_tag(sub) & CENTRIFUGE_ERROR_UNRECOVERED) != 0) {
         sub_destroy(sub);
         centrifuge_conn_fail(s, id, CMD_ERR_UNRECOVERABLE_POSITION);
     } else {
@@ -253,14 +252,15 @@ static void on_subscribe(struct session *s, const struct cmd *c)
         centrifuge_subs_refuse(s, c->id);
         return;
     }
-    bool delta = q->delta.len > 0 && grant.ns->allowed_delta_types != 0 && !sub->channel->has_parts;
+    bool delta =
+        q->delta.len > 0 && grant.ns->allowed_delta_types != 0 && !sub_terms(sub).has_parts;
     sub_set_delivery(sub, dun_buf_view(&filter.out),
                      delta ? &centrifuge_conn(s)->framing->texts.hub : NULL);
     dun_buf_deinit(&filter.out);
-    sub->tag = c->id;
-    if (q->token.len > 0) sub->tag |= CENTRIFUGE_BY_TOKEN;
-    if (q->recover) sub->tag |= CENTRIFUGE_RECOVERING;
-    if ((q->flag & CMD_FLAG_ERROR_UNRECOVERED) != 0) sub->tag |= CENTRIFUGE_ERROR_UNRECOVERED;
+    sub_add_tag(sub, c->id);
+    if (q->token.len > 0) sub_add_tag(sub, CENTRIFUGE_BY_TOKEN);
+    if (q->recover) sub_add_tag(sub, CENTRIFUGE_RECOVERING);
+    if ((q->flag & CMD_FLAG_ERROR_UNRECOVERED) != 0) sub_add_tag(sub, CENTRIFUGE_ERROR_UNRECOVERED);
     struct sub_resume r = {
         .recover = q->recover, .epoch = q->epoch, .seq = q->offset, .wants_messages = true};
     sub_start(sub, &r);

@@ -110,7 +110,7 @@ void centrifuge_conn_arm(struct session *s)
     if (refresh_s == 0 || c->ws.throttled) refresh_s = 1; /* see proto_ws_tick() */
     if (refresh_s < left_s) left_s = refresh_s;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
-        uint32_t sub_left_s = session_left_s(s->hub, sub->extra->expires_s);
+        uint32_t sub_left_s = session_left_s(s->hub, sub_expires_s(sub));
         if (sub_left_s < left_s) left_s = sub_left_s;
     }
     if (c->ping_at_s < at_s) at_s = c->ping_at_s;

@@ -44,7 +44,7 @@ void centrifuge_login_accept(struct session *s, uint32_t id)
     conn->ping_at_s =
         (uint32_t)(session_now_s(h) + dun_prng_range(&h->prng, (o->ping_s + 1) / 2, o->ping_s));
     centrifuge_conn_arm(s);
-    if (s->encoding->precede != NULL) s->encoding->precede(s);
+    if (s->encoding->precede != NULL) s->encoding->precede(s, NULL);
     centrifuge_conn_reply(s, &r);
     dun_blob_set(&centrifuge_extra(conn)->data, dun_slice("", 0));
     centrifuge_subs_end(s);
@@ -208,8 +208,8 @@ void centrifuge_login_sub_refresh(struct session *s, const struct cmd *c)
         return;
     }
     if (!centrifuge_subs_fit(s, c->id, 0, grant.sub.chan_info.len, sub)) return;
-    uint64_t before_s = sub->extra->expires_s;
+    uint64_t before_s = sub_expires_s(sub);
     sub_renew(sub, &grant.sub);
     centrifuge_conn_arm(s);
-    reply_refreshed(s, c, sub->extra->expires_s, before_s);
+    reply_refreshed(s, c, sub_expires_s(sub), before_s);
 }

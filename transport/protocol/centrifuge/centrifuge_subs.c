@@ -160,15 +160,15 @@ static dun_err create_one(struct session *s, struct dun_slice channel, struct du
     if (e == DUN_OK && !sub_state_fits(s, 0, granted.sub.chan_info.len, NULL)) e = DUN_E_FULL;
     if (e == DUN_OK) *out = centrifuge_subs_create(s, channel, &granted);
     if (e == DUN_OK && *out == NULL) e = DUN_E_OVERLOADED;
-    if (e == DUN_OK) (*out)->tag = CENTRIFUGE_BY_SERVER;
+    if (e == DUN_OK) sub_add_tag(*out, CENTRIFUGE_BY_SERVER);
     dun_buf_deinit(&scratch);
     return e;
 }
 
 void centrifuge_subs_abandon(const struct sub *sub, enum cmd_error code)
 {
-    if (sub->extra->parked != NULL && (sub->tag & CENTRIFUGE_BY_SERVER) == 0)
-        centrifuge_conn_fail(sub->owner, (uint32_t)sub->tag, code);
+    if (sub_is_placing(sub) && (sub_tag(sub) & CENTRIFUGE_BY_SERVER) == 0)
+        centrifuge_conn_fail(sub_session(sub), (uint32_t)sub_tag(sub), code);
 }
 
 bool centrifuge_subs_add(struct session *s, struct dun_slice channel, struct dun_slice terms)
@@ -178,9 +178,9 @@ bool centrifuge_subs_add(struct session *s, struct dun_slice channel, struct dun
     struct dun_buf scratch = {0};
     struct sub_resume r = {0};
     if (create_one(s, channel, terms, &sub) != DUN_OK) return false;
-    sub->tag |= CENTRIFUGE_BY_API;
+    sub_add_tag(sub, CENTRIFUGE_BY_API);
     if (api_recover_since(terms, &scratch, &r.epoch, &r.seq) == DUN_OK) {
-        sub->tag |= CENTRIFUGE_RECOVERING;
+        sub_add_tag(sub, CENTRIFUGE_RECOVERING);
         r.recover = true;
     }
     sub_start(sub, &r);
@@ -240,7 +240,7 @@ static void start(struct session *s, const struct grants *g, const struct wishes
                     .recover = true, .epoch = q->epoch, .seq = q->offset, .wants_messages = true};
         /* It wins: an EventSource comes back with its first request, and its last id. */
         resume_find(dun_blob_text(conn->extra->resume), g->at[i].channel, &r);
-        if (r.recover) sub->tag |= CENTRIFUGE_RECOVERING;
+        if (r.recover) sub_add_tag(sub, CENTRIFUGE_RECOVERING);
         sub_start(sub, &r);
     }
 }

@@ -11,8 +11,8 @@
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/sse.h"
-#include "transport/hub/cursor/round.h"
 #include "transport/hub/cursor/shown.h"
+#include "transport/hub/cursor/sub.h"
 #include "transport/hub/log/budget.h"
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/convert.h"
@@ -138,7 +138,7 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
 }
 
 /* Before each event that has a position. */
-static void precede(struct session *s)
+static void precede(struct session *s, struct sub *sub)
 {
     struct events *e = s->state;
     struct dun_buf b = {0};
@@ -154,7 +154,7 @@ static void precede(struct session *s)
         dun_buf_byte(&b, '\n');
         emit(s, &b);
     } else if (e->form == EVENTS_MANY) {
-        resume_send_id(s);
+        resume_send_id(s, sub);
     }
 }
 
@@ -169,8 +169,9 @@ static void send_gap(struct session *s, const struct sub *sub, const struct sub_
     const struct events *e = s->state;
     struct dun_buf b = {0};
     char id[ID_MAX];
-    precede(s);
-    write_gap(&b, e->form, write_id(id, sub->epoch, sub->seq), hub_channel_name(sub->channel), gap);
+    precede(s, NULL);
+    write_gap(&b, e->form, write_id(id, sub_position(sub).epoch, sub_position(sub).seq),
+              sub_channel(sub), gap);
     emit(s, &b);
 }
 
@@ -178,7 +179,7 @@ static void send_gap(struct session *s, const struct sub *sub, const struct sub_
 static void send_position(struct session *s, struct dun_slice id)
 {
     struct dun_buf b = {0};
-    precede(s);
+    precede(s, NULL);
     sse_write_event(&b, id, dun_slice_str("position"), dun_slice_str("{}"));
     emit(s, &b);
 }
@@ -191,7 +192,7 @@ static struct dun_slice advance_id(struct session *s, char id[ID_MAX], bool *mov
     const struct sub *sub = sub_first(s);
     *moved = sub_advance_idle(s);
     if (!*moved || e->form != EVENTS_ONE) return none;
-    return write_id(id, sub->epoch, sub->seq);
+    return write_id(id, sub_position(sub).epoch, sub_position(sub).seq);
 }
 
 /* A client that has asked for an interval learns here which one it got. */
@@ -212,7 +213,7 @@ static void send_heartbeat(struct session *s)
     char text[ID_MAX];
     bool moved;
     struct dun_slice id = advance_id(s, text, &moved);
-    if (moved) precede(s);
+    if (moved) precede(s, NULL);
     send_ping(s, id);
 }
 
@@ -291,7 +292,7 @@ static void lost(struct session *s, struct sub *sub, const struct sub_gap *gap)
 static bool is_in_round(const struct session *s)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (round_is_unfinished(sub)) return true;
+        if (sub_is_in_round(sub)) return true;
     return false;
 }
 
@@ -361,7 +362,8 @@ static void timer(struct session *s)
 static bool awaits_value(const struct session *s)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->behind && sub->channel->ns->latest && !sub->channel->has_parts) return true;
+        if (sub_is_behind(sub) && sub_namespace(sub)->latest && !sub_terms(sub).has_parts)
+            return true;
     return false;
 }
 
@@ -403,7 +405,7 @@ static void started(struct session *s, struct sub *sub, const struct sub_start *
                    dun_slice_str(st->why));
         return;
     }
-    if (st->err == DUN_OK && sub->channel->has_parts && !resume_fits(s)) {
+    if (st->err == DUN_OK && sub_terms(sub).has_parts && !resume_fits(s)) {
         disconnect(
             s, CMD_CLOSE_NOT_AVAILABLE,
             dun_slice_str("these patterns have too many partitions for one id; ask for fewer"));
@@ -415,10 +417,11 @@ static void started(struct session *s, struct sub *sub, const struct sub_start *
     }
     if (st->gap.reason != HUB_GAP_NONE) {
         struct sub_gap skipped = st->gap;
-        if (skipped.to < sub->seq) skipped.to = sub->seq; /* it goes on at the newest message */
+        if (skipped.to < sub_position(sub).seq)
+            skipped.to = sub_position(sub).seq; /* it goes on at the newest message */
         send_gap(s, sub, &skipped);
-    } else if (e->form == EVENTS_ONE && sub->numbered) {
-        send_position(s, write_id(id, sub->epoch, sub->seq));
+    } else if (e->form == EVENTS_ONE && sub_terms(sub).numbered) {
+        send_position(s, write_id(id, sub_position(sub).epoch, sub_position(sub).seq));
     }
     if (--e->unbegun == 0) all_begun(s);
 }

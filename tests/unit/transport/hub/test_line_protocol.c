@@ -35,7 +35,7 @@ static const struct hub_encoding line_encoding = {.message = line_message};
 static void line_started(struct session *s, struct sub *sub, const struct sub_start *st)
 {
     char epoch[SUB_EPOCH_MAX];
-    struct dun_slice name = hub_channel_name(sub->channel);
+    struct dun_slice name = sub_channel(sub);
     assert_int_equal(st->err, DUN_OK);
     sub_epoch_text(st->epoch, epoch);
     if (st->gap.reason != HUB_GAP_NONE) {
@@ -49,7 +49,7 @@ static void line_started(struct session *s, struct sub *sub, const struct sub_st
 
 static void line_lost(struct session *s, struct sub *sub, const struct sub_gap *gap)
 {
-    struct dun_slice name = hub_channel_name(sub->channel);
+    struct dun_slice name = sub_channel(sub);
     say(s, "GAP %.*s %s %u-%u\n", (int)name.len, (const char *)name.data, hub_gap_text(gap->reason),
         (unsigned)gap->from, (unsigned)gap->to);
     sub_destroy(sub);

@@ -1,0 +1,78 @@
+/* transport/hub/cursor/view.c: a subscription as its protocol sees it. The declarations are in sub.h. */
+#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/round_state.h"
+
+struct sub *sub_first(const struct session *s)
+{
+    return DUN_ITEM(dun_slist_first(&s->subs), struct sub, in_session);
+}
+
+struct sub *sub_next(const struct sub *sub)
+{
+    return DUN_ITEM(dun_slist_next(&sub->owner->subs, &sub->in_session), struct sub, in_session);
+}
+
+struct session *sub_session(const struct sub *sub)
+{
+    return sub->owner;
+}
+
+struct dun_slice sub_channel(const struct sub *sub)
+{
+    return hub_channel_name(sub->channel);
+}
+
+const struct hub_namespace *sub_namespace(const struct sub *sub)
+{
+    return sub->channel->ns;
+}
+
+struct sub_terms sub_terms(const struct sub *sub)
+{
+    return (struct sub_terms){.recoverable = sub->recoverable,
+                              .positioned = sub->positioned,
+                              .numbered = sub->numbered,
+                              .gets_gaps = sub_gets_gaps(sub),
+                              .sparse = sub->channel->log.source->sparse || sub->conflated,
+                              .has_parts = sub->channel->has_parts,
+                              .has_encoding = sub->extra->encoding != NULL,
+                              .data = dun_blob_text(sub->extra->data)};
+}
+
+uint64_t sub_expires_s(const struct sub *sub)
+{
+    return sub->extra->expires_s;
+}
+
+uint64_t sub_tag(const struct sub *sub)
+{
+    return sub->tag;
+}
+
+void sub_add_tag(struct sub *sub, uint64_t bits)
+{
+    sub->tag |= bits;
+}
+
+struct sub_position sub_position(const struct sub *sub)
+{
+    return (struct sub_position){sub->epoch, sub->seq};
+}
+
+bool sub_is_placing(const struct sub *sub)
+{
+    return !sub->started;
+}
+
+bool sub_is_behind(const struct sub *sub)
+{
+    const struct parts *p = sub->extra->parts;
+    for (uint32_t i = 0; p != NULL && i < p->count; i++)
+        if (p->at[i]->behind) return true;
+    return p == NULL && sub->behind;
+}
+
+bool sub_is_in_round(const struct sub *sub)
+{
+    return sub->extra->round != NULL && sub->extra->round->kind != LOG_NO_ROUND;
+}
