@@ -168,7 +168,6 @@ struct edge_server {
     struct dun_map topics;
     struct log_host tree_host;
     struct tree_reader trees;                /* has the patterns open whose topics have cursors */
-    uint64_t applied_op;                     /* of the commit whose aliases `trees` hands on */
     struct dun_map refills;                  /* reads that wait for a feed's source, or a walk */
     struct dun_list unplaced;                /* cursors that wait until a feed's log is known */
     struct dun_list watched[DUN_GROUPS_MAX]; /* topics with cursors */

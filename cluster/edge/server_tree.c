@@ -19,13 +19,6 @@ static void take_page(void *server, const struct log_page *page)
     edge_server_refilled(server, page);
 }
 
-static void take_aliases(void *server, struct store_msg *const *msgs, uint32_t count)
-{
-    struct edge_server *s = server;
-    for (uint32_t i = 0; i < count; i++)
-        edge_recent_add(s, s->applied_op, msgs[i]);
-}
-
 static void tell_emptied(void *server, struct dun_slice pattern)
 {
     edge_recent_tell_removal(server, pattern);
@@ -33,8 +26,7 @@ static void tell_emptied(void *server, struct dun_slice pattern)
 
 void edge_trees_init(struct edge_server *s)
 {
-    static const struct tree_reader_ops ops = {
-        .page = take_page, .aliases = take_aliases, .emptied = tell_emptied};
+    static const struct tree_reader_ops ops = {.page = take_page, .emptied = tell_emptied};
     struct edge_host *host = s->host;
     s->tree_host = (struct log_host){.ctx = s, .lock = no_lock, .unlock = no_lock};
     tree_reader_init(&s->trees, &s->tree_host, host->store, host->group_count, &ops,
@@ -44,6 +36,9 @@ void edge_trees_init(struct edge_server *s)
 
 void edge_trees_applied(struct edge_server *s, uint64_t op, struct store_msg *m)
 {
-    s->applied_op = op;
-    tree_reader_commits(&s->trees, &m, 1);
+    struct tree_commits commits = {.msgs = &m, .count = 1};
+    struct store_msg *const *aliases;
+    for (uint32_t n; (n = tree_reader_match(&s->trees, &commits, &aliases)) != 0;)
+        for (uint32_t i = 0; i < n; i++)
+            edge_recent_add(s, op, aliases[i]);
 }

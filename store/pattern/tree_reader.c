@@ -157,24 +157,26 @@ void tree_reader_deinit(struct tree_reader *r)
     pattern_logs_destroy(r->patterns);
 }
 
-static void hand_on_aliases(struct tree_reader *r)
+uint32_t tree_reader_match(struct tree_reader *r, struct tree_commits *c,
+                           struct store_msg *const **aliases)
 {
-    struct store_msg *const *aliases;
-    uint32_t count = pattern_logs_take(r->patterns, &aliases);
-    if (count != 0) r->ops->aliases(r->log.host->ctx, aliases, count);
-}
-
-void tree_reader_commits(struct tree_reader *r, struct store_msg *const *msgs, uint32_t count)
-{
-    if (pattern_logs_stats(r->patterns).open == 0) return;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct store_msg *m = msgs[i];
-        bool removes =
-            m->channel[0] == '~' && dun_slice_starts(store_msg_origin(m), STORE_REMOVE_PREFIX);
-        pattern_logs_add(r->patterns, m);
-        if (removes || i + 1 == count || (i + 1) % COMMITS_MAX == 0) hand_on_aliases(r);
-        if (removes) pattern_logs_forget(r->patterns, m->data, r->ops->emptied, r->log.host->ctx);
+    uint32_t count = 0;
+    while (count == 0) {
+        /* A removal waits until the caller has delivered the aliases that precede it. */
+        if (c->removal != NULL)
+            pattern_logs_forget(r->patterns, c->removal->data, r->ops->emptied, r->log.host->ctx);
+        c->removal = NULL;
+        if (c->count == 0 || pattern_logs_stats(r->patterns).open == 0) return 0;
+        for (uint32_t i = 0; i < COMMITS_MAX && c->count != 0 && c->removal == NULL;
+             i++, c->count--) {
+            const struct store_msg *m = *c->msgs++;
+            pattern_logs_add(r->patterns, m);
+            if (m->channel[0] == '~' && dun_slice_starts(store_msg_origin(m), STORE_REMOVE_PREFIX))
+                c->removal = m;
+        }
+        count = pattern_logs_take(r->patterns, aliases);
     }
+    return count;
 }
 
 void tree_reader_resync(struct tree_reader *r, uint32_t group)

@@ -12,8 +12,6 @@
 struct tree_reader_ops {
     /* Completes a fetch. @page is borrowed. */
     void (*page)(void *ctx, const struct log_page *page);
-    /* Takes aliases of new messages, those of each pattern together and in order. They are borrowed. */
-    void (*aliases)(void *ctx, struct store_msg *const *msgs, uint32_t count);
     /* The log of @pattern was emptied, because a channel's history was removed. May be NULL. */
     void (*emptied)(void *ctx, struct dun_slice pattern);
     /* Returns LOG_HELD if the groups may answer @q now, or else the verdict. NULL: they always may,
@@ -31,12 +29,21 @@ struct tree_reader {
     uint64_t walks;         /* begun so far */
 };
 
+/* Commits of any kind that are yet to be matched, in the order of their groups' logs. */
+struct tree_commits {
+    struct store_msg *const *msgs;
+    uint32_t count;
+    const struct store_msg *removal; /* the reader's own; NULL to start */
+};
+
 /* The logs of its patterns take up to @bytes_max. */
 void tree_reader_init(struct tree_reader *r, struct log_host *host, const struct store *store,
                       uint32_t group_count, const struct tree_reader_ops *ops, uint64_t bytes_max);
 void tree_reader_deinit(struct tree_reader *r); /* all patterns must be closed */
-/* Matches commits of any kind, in the order of their groups' logs, against the open patterns. */
-void tree_reader_commits(struct tree_reader *r, struct store_msg *const *msgs, uint32_t count);
+/* Matches some of @c against the open patterns, and returns the number of their *@aliases: those of each
+ * pattern together and in order, and borrowed until the next call. Call it until it returns 0. */
+uint32_t tree_reader_match(struct tree_reader *r, struct tree_commits *c,
+                           struct store_msg *const **aliases);
 /* @group may have changed by other means than commits. */
 void tree_reader_resync(struct tree_reader *r, uint32_t group);
 /* Lets the walks do about @work_max; see tree_walk_step(). Returns the work done. */

@@ -16,8 +16,6 @@
 #include "transport/hub/publish/broadcast.h"
 #include "transport/hub/publish/pending.h"
 
-#include <sodium.h>
-
 enum {
     /* Messages and HUB_PUMP_UNITs of bytes that one call of hub_pump() encodes from the logs, and
      * once more as many inside answers to subscribes. It is a fraction of a millisecond. */
@@ -38,7 +36,6 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .store = store,
                       .ops = *ops,
                       .worker = worker,
-                      .sources.deliver = hub_deliver,
                       .clients.max = UINT32_MAX,
                       .inline_left = PUMP_BUDGET};
     hub_log_init(h, ops->feeds);
@@ -278,8 +275,12 @@ void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
     if (h->channels.by_name.count == 0) return;
     for (uint32_t i = 0; i < count;)
         i += deliver(h, msgs + i, count - i);
-    /* This comes back here with the aliases, which match no further pattern. */
-    if (count != 0 && !msgs[0]->is_alias) tree_reader_commits(&h->sources.trees, msgs, count);
+    if (count == 0 || msgs[0]->is_alias) return; /* an alias matches no further pattern */
+    struct tree_commits commits = {.msgs = msgs, .count = count};
+    struct store_msg *const *aliases;
+    for (uint32_t n; (n = tree_reader_match(&h->sources.trees, &commits, &aliases)) != 0;)
+        for (uint32_t i = 0; i < n;)
+            i += deliver(h, aliases + i, n - i);
 }
 
 /* Lets the cursors of @c catch up unless they are at the end of the log. With @offered_all, they have

@@ -37,8 +37,10 @@
 #include "transport/hub/publish/pace.h"
 #include "transport/source/cache.h"
 #include "transport/source/feed.h"
+
 #include "transport/status/counters.h"
 #include "transport/status/status.h"
+#include <sodium/crypto_shorthash.h>
 
 enum {
     HUB_WHEEL_SLOTS = 64,        /* seconds; longer than any usual deadline */
@@ -138,8 +140,6 @@ struct hub_sources {
     struct cache_source cache;      /* takes the place of `replicated` while the peer is an edge */
     struct cache_source feed_cache; /* takes the place of `feed` while relays_feeds is set */
     struct tree_reader trees;
-    /* Takes the aliases that `trees` makes for the worker's patterns. */
-    void (*deliver)(struct hub *h, struct store_msg *const *msgs, uint32_t count);
     struct cache_source tree_cache; /* takes the place of `trees` while relays_trees is set */
     bool relays_feeds;              /* this edge gets the feeds' channels from its voter */
     bool relays_trees;              /* the store shows its cache; see hub_follow_store() */
@@ -378,7 +378,12 @@ struct session *hub_dirty(struct hub *h);
 void hub_written(struct hub *h, uint64_t now_us);
 
 /* For tables whose keys come from clients. */
-uint64_t hub_hash(const struct hub *h, struct dun_slice bytes);
+static inline uint64_t hub_hash(const struct hub *h, struct dun_slice bytes)
+{
+    uint64_t hash;
+    crypto_shorthash((uint8_t *)&hash, bytes.data, bytes.len, h->hash_key);
+    return hash;
+}
 
 /* ---- channels ---- */
 

@@ -20,11 +20,6 @@
 #include "transport/hub/publish/broadcast.h"
 #include "transport/hub/publish/pending.h"
 
-enum {
-    HALF_PATIENCE_S = 2,                       /* see bound_half_read */
-    HELD_LOW = HUB_HELD_MAX - HUB_HELD_MAX / 8 /* so that it is not done often */
-};
-
 const struct session_extra session_no_extra;
 
 struct dun_buf *session_buffer_empty(struct dun_buf *b)
@@ -32,12 +27,6 @@ struct dun_buf *session_buffer_empty(struct dun_buf *b)
     b->len = 0;
     if (b->cap > HUB_BUFFER_KEEP) dun_buf_deinit(b);
     return b;
-}
-
-static size_t half_read(const struct session *s)
-{
-    const struct session_extra *x = s->extra;
-    return x->in.cap + x->fragments.cap + x->backlog.cap + x->message.inflater_bytes;
 }
 
 static bool has_input(const struct session *s)
@@ -57,17 +46,11 @@ static bool is_chosen(const struct session *s)
     return dun_list_linked(&s->extra->in_chosen);
 }
 
-static void forget_choice(struct session *s)
-{
-    if (!is_chosen(s)) return;
-    dun_list_remove(&session_extra(s)->in_chosen);
-    s->hub->moves.chosen_count--;
-}
-
 static void trim_extra(struct session *s)
 {
     const struct session_extra *x = s->extra;
-    if (x == &session_no_extra || half_read(s) > 0 || x->asking != NULL || x->pending != 0) return;
+    if (x == &session_no_extra || session_half_read(s) > 0 || x->asking != NULL || x->pending != 0)
+        return;
     if (x->message.open || x->flow != NULL) return;
     if (!pace_held(s) && !quota_remembers(s) && !is_chosen(s)) free_extra(s);
 }
@@ -91,7 +74,7 @@ void session_check(const struct hub *h)
             session_out_check(s);
             sessions++;
             ending += s->settled && s->phase != SESSION_OPEN;
-            held += half_read(s);
+            held += session_half_read(s);
             blocked += s->blocked;
             unread += s->blocked ? s->out_bytes : 0;
         }
@@ -147,51 +130,6 @@ static void shed(struct hub *h)
     uint64_t average = unread / h->sessions.blocked_count;
     for (uint64_t times = 4; times > 0 && excess > 0; times /= 2)
         excess = shed_above(h, times * average, excess);
-}
-
-static void drop_half_read(struct session *s)
-{
-    if (half_read(s) == 0) return;
-    s->hub->sessions.held_bytes -= half_read(s);
-    dun_buf_deinit(&session_extra(s)->in);
-    dun_buf_deinit(&session_extra(s)->fragments);
-    dun_buf_deinit(&session_extra(s)->backlog);
-    session_extra(s)->message.inflater_bytes = 0; /* the session is about to end */
-}
-
-/* The input of one session may give work to another, and is still in use then. */
-static bool may_shed(const struct session *s, uint64_t since_s)
-{
-    return s->half_s <= since_s && !s->in_input;
-}
-
-/* Ends the sessions with the most half-read input, until there is room again. It spares a session
- * that completed a request or a frame after @since_s. false: there is none to end. */
-static bool shed_half_read(struct hub *h, uint64_t since_s)
-{
-    size_t most = 0;
-    for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++)
-        DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel)
-            if (may_shed(s, since_s) && half_read(s) > most) most = half_read(s);
-    for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && most > 0; i++) {
-        DUN_LIST_EACH (s, &h->sessions.wheel[i], struct session, in_wheel) {
-            if (h->sessions.held_bytes <= HELD_LOW) return true;
-            if (!may_shed(s, since_s) || half_read(s) <= most / 2) continue;
-            drop_half_read(s);
-            session_abort(s);
-        }
-    }
-    return most > 0;
-}
-
-/* A client whose request is still arriving goes last: it will be complete soon. */
-static void bound_half_read(struct hub *h)
-{
-    uint64_t now_s = session_now_s(h);
-    while (h->sessions.held_bytes > HUB_HELD_MAX && shed_half_read(h, now_s - HALF_PATIENCE_S))
-        ;
-    while (h->sessions.held_bytes > HUB_HELD_MAX && shed_half_read(h, now_s))
-        ;
 }
 
 /* ---- deadlines ---- */
@@ -325,8 +263,7 @@ void session_unmute(struct session *s)
 {
     DUN_ASSERT(s->quiet);
     s->quiet = false;
-    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->behind) hub_lag(s);
+    if (sub_any_behind(s)) hub_lag(s);
     if (s->hub->hooks.session_unmuted != NULL) s->hub->hooks.session_unmuted(s);
 }
 
@@ -338,7 +275,7 @@ void session_deinit(struct session *s)
     if (h->hooks.session_closed != NULL) h->hooks.session_closed(s);
     give_user_share(s);
     cancel_backend(s);
-    forget_choice(s);
+    session_forget_choice(s);
     if (s->settled) h->clients.count--;
     if (s->settled && s->phase != SESSION_OPEN) h->clients.ending--;
     if (s->settled && h->clients.peer_count != NULL) atomic_fetch_sub(h->clients.peer_count, 1);
@@ -354,23 +291,16 @@ void session_deinit(struct session *s)
     if (dun_slist_linked(&s->in_dirty)) dun_slist_remove(&h->sessions.dirty, &s->in_dirty);
     session_out_consume(s, s->out_bytes);
     block(s, false);
-    drop_half_read(s);
+    session_drop_half_read(s);
     free_extra(s);
     DUN_ASSERT(dun_slist_empty(&s->out) && h->sessions.count > 0);
     h->sessions.count--;
 }
 
-static void end_phase(struct session *s, enum session_phase next)
-{
-    s->hub->clients.ending += s->settled && s->phase == SESSION_OPEN;
-    s->phase = (uint8_t)next;
-    forget_choice(s);
-}
-
 void session_finish(struct session *s, uint32_t wait_s)
 {
     if (s->phase != SESSION_OPEN) return;
-    end_phase(s, SESSION_FINISHING);
+    session_end_phase(s, SESSION_FINISHING);
     give_user_share(s); /* its client may be back before it has closed this one */
     cancel_backend(s);
     s->yielded = false;
@@ -380,13 +310,6 @@ void session_finish(struct session *s, uint32_t wait_s)
     hub_unlag(s);
     session_allow_transit(s);
     session_arm(s, session_now_s(s->hub) + wait_s);
-    session_mark_dirty(s);
-}
-
-void session_abort(struct session *s)
-{
-    if (s->phase == SESSION_ABORTED) return;
-    end_phase(s, SESSION_ABORTED);
     session_mark_dirty(s);
 }
 
@@ -423,8 +346,7 @@ void session_set_blocked(struct session *s, bool blocked)
 {
     block(s, blocked);
     if (blocked || s->phase != SESSION_OPEN) return;
-    for (struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->behind) hub_lag(s);
+    if (sub_any_behind(s)) hub_lag(s);
     if (has_input(s)) session_resume(s);
 }
 
@@ -480,9 +402,9 @@ void session_receive(struct session *s, uint8_t *data, size_t len)
     uint32_t outer_work =
         h->sessions.input_work; /* one session's input may resume another session */
     h->sessions.input_work = 0;
-    h->sessions.held_bytes -= half_read(s);
+    h->sessions.held_bytes -= session_half_read(s);
     receive(s, data, len);
-    h->sessions.held_bytes += half_read(s);
+    h->sessions.held_bytes += session_half_read(s);
     bool unfinished = s->phase == SESSION_OPEN && has_input(s);
     s->yielded = unfinished && session_must_yield(s);
     s->held = s->yielded || (unfinished && session_out_full(s));
@@ -492,7 +414,7 @@ void session_receive(struct session *s, uint8_t *data, size_t len)
         session_mark_dirty(s); /* the worker then queues it for another turn */
     }
     trim_extra(s);
-    bound_half_read(h);
+    session_bound_half_read(h);
 }
 
 void session_resume(struct session *s)
@@ -501,31 +423,4 @@ void session_resume(struct session *s)
     if (s->in_input) return; /* it continues anyway */
     if (has_input(s) || s->held) session_receive(s, &nothing, 0);
     session_mark_dirty(s); /* wants_read may have changed */
-}
-
-void session_wake(struct session *s)
-{
-    if (s->phase != SESSION_OPEN) return;
-    s->held = true;
-    session_mark_dirty(s);
-}
-
-static size_t posted_max(const struct session *s)
-{
-    enum { SUBSCRIBE_MAX = DUN_TOKEN_MAX + 1024 };
-    size_t limit = hub_channel_limit(s->hub->options);
-    return SESSION_POSTED_MAX + (limit > s->sub_count ? limit - s->sub_count : 0) * SUBSCRIBE_MAX;
-}
-
-void session_post(struct session *s, struct dun_slice commands)
-{
-    struct hub *h = s->hub;
-    DUN_ASSERT(!s->in_input);
-    if (s->extra->backlog.len + commands.len > posted_max(s)) session_close(s, HUB_CLOSE_FLOOD);
-    if (s->phase != SESSION_OPEN) return;
-    h->sessions.held_bytes -= half_read(s);
-    dun_buf_slice(&session_extra(s)->backlog, commands);
-    h->sessions.held_bytes += half_read(s);
-    session_wake(s);
-    bound_half_read(h);
 }

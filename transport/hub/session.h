@@ -275,5 +275,10 @@ void session_free_chunks(struct hub *h);
 /* The unsent bytes of @s, with only its share of each large message. */
 uint64_t session_own_bytes(const struct session *s);
 void session_out_check(const struct session *s);
+size_t session_half_read(const struct session *s); /* the room that its input takes */
+void session_drop_half_read(struct session *s);
+void session_bound_half_read(struct hub *h); /* aborts sessions while all hold over HUB_HELD_MAX */
+void session_end_phase(struct session *s, enum session_phase next);
+void session_forget_choice(struct session *s); /* see move.h */
 
 #endif

@@ -14,63 +14,6 @@ enum {
     RECLAIM_BUCKETS_MAX = 16384 /* of the table, searched in one tick */
 };
 
-static const struct hub_namespace *ns_of(const struct hub *h, struct dun_slice name)
-{
-    for (uint32_t i = 0; i < h->options->namespace_count; i++)
-        if (dun_slice_is(name, h->options->namespaces[i].store.name))
-            return &h->options->namespaces[i];
-    return NULL;
-}
-
-struct dun_slice hub_ns_name(const struct hub *h, struct dun_slice channel, bool *configured)
-{
-    const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
-    struct dun_slice name = store_namespace_of(channel, slash != NULL);
-    *configured = ns_of(h, name) != NULL;
-    return name;
-}
-
-const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel)
-{
-    const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
-    const struct hub_namespace *ns = ns_of(h, store_namespace_of(channel, slash != NULL));
-    if (ns == NULL || ns->source == HUB_SOURCE_CLUSTER) return ns;
-    if (hub_pattern_kind(ns, channel) != PATTERN_NONE && h->ops.feeds != NULL) {
-        const struct hub_feeds *f = h->ops.feeds; /* access_decide() explains other mistakes */
-        bool unknown =
-            hub_is_pattern(ns, channel) && f->layout(f->ctx, channel, NULL) == DUN_E_UNKNOWN;
-        return unknown ? NULL : ns;
-    }
-    const struct log_source *source = hub_log_of(h, ns, channel).source;
-    bool positions;
-    return source->ops->exists(source, channel, &positions) ? ns : NULL;
-}
-
-static bool channel_eq(const struct dun_map_node *node, const void *key)
-{
-    const struct hub_channel *c = DUN_CONTAINER(node, struct hub_channel, node);
-    return dun_slice_eq(hub_channel_name(c), *(const struct dun_slice *)key);
-}
-
-static struct hub_channel *find(const struct hub *h, struct dun_slice channel, uint64_t hash)
-{
-    struct dun_map_node *n = dun_map_find(&h->channels.by_name, hash, channel_eq, &channel);
-    return DUN_ITEM(n, struct hub_channel, node);
-}
-
-struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel)
-{
-    if (h->channels.by_name.count == 0) return NULL;
-    return find(h, channel, hub_hash(h, channel));
-}
-
-struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *after)
-{
-    struct dun_map_node *n =
-        dun_map_next(&h->channels.by_name, after == NULL ? NULL : &after->node);
-    return DUN_ITEM(n, struct hub_channel, node);
-}
-
 /* ---- an edge's budget ---- */
 
 static struct budget_payer payer_of(const struct session *s)
@@ -328,8 +271,7 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
                                 const struct hub_namespace *ns)
 {
     struct hub *h = s->hub;
-    uint64_t hash = hub_hash(h, channel);
-    struct hub_channel *c = find(h, channel, hash);
+    struct hub_channel *c = hub_find(h, channel);
     if (c != NULL) return c;
     c = dun_malloc(sizeof *c + channel.len);
     *c = (struct hub_channel){.ns = ns,
@@ -345,7 +287,7 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
         dun_free(c);
         return NULL;
     }
-    dun_map_insert(&h->channels.by_name, &c->node, hash);
+    dun_map_insert(&h->channels.by_name, &c->node, hub_hash(h, channel));
     h->channels.part_count += c->is_part;
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
     open_log(h, c);

@@ -45,12 +45,6 @@ static void take_page(void *hub, const struct log_page *page)
     hub_completed(hub, page);
 }
 
-static void take_aliases(void *hub, struct store_msg *const *msgs, uint32_t count)
-{
-    struct hub *h = hub;
-    h->sources.deliver(h, msgs, count);
-}
-
 static void sync_tree(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
     struct log_source *groups = &((struct hub *)s->host->ctx)->sources.replicated.log;
@@ -61,7 +55,7 @@ static void init_trees(struct hub *h)
 {
     enum { PATTERN_LOGS_SHARE = 8 /* of the store's memory, for all workers */ };
     static const struct tree_reader_ops ops = {
-        .page = take_page, .aliases = take_aliases, .admit = replicated_admit, .sync = sync_tree};
+        .page = take_page, .admit = replicated_admit, .sync = sync_tree};
     struct hub_sources *s = &h->sources;
     uint32_t workers = h->options->worker_count != 0 ? h->options->worker_count : 1;
     if (s->trees.patterns != NULL) tree_reader_deinit(&s->trees); /* the sources are bound anew */

@@ -4,16 +4,10 @@
  * How: the answer to a publish says whether it created one. Only when a limit is reached do we look
  * up whether the channel exists; if it does, the client may still publish to it. Publishes in flight
  * count as new channels, so a client cannot exceed its limit with one burst. The server API is not
- * limited: it is for the operator.
- * An edge may not know whether the channel exists. Then the publish waits for its voter's word. */
+ * limited: it is for the operator. */
 #include "transport/hub/log/quota.h"
 
-#include "store/pattern.h"
-#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
-#include "transport/hub/publish/pending.h"
-
-enum { HELD_BYTES_MAX = 16 << 20 };
 
 static uint32_t minute_of(const struct hub *h)
 {
@@ -41,7 +35,7 @@ static uint32_t client_max(const struct hub *h)
                                          : DUN_CLIENT_NEW_CHANNELS_DEFAULT;
 }
 
-static bool has_room(const struct session *s, const struct hub_namespace *ns)
+bool quota_has_room(const struct session *s, const struct hub_namespace *ns)
 {
     const struct hub *h = s->hub;
     uint32_t max = client_max(h), ns_max = ns->new_channels;
@@ -49,136 +43,6 @@ static bool has_room(const struct session *s, const struct hub_namespace *ns)
     uint64_t mine =
         (uint64_t)begun(h, s->extra->begun.window, s->extra->begun.used) + s->pending_count;
     return mine < max && begun_in(h, ns) < ns_max;
-}
-
-static bool exists(const struct store_position *pos)
-{
-    return pos->seq != 0 && !pos->absent;
-}
-
-/* A fetch of a channel's position, which all publishes to that channel share. */
-struct lookup {
-    struct waiter waiter;
-    struct dun_map_node node;  /* in hub.lookups.by_channel, by the hash of the channel */
-    struct dun_list publishes; /* each is a struct held */
-};
-
-static struct lookup *find_lookup(const struct hub *h, struct dun_slice channel)
-{
-    if (h->lookups.by_channel.count == 0) return NULL;
-    return DUN_ITEM(dun_map_get(&h->lookups.by_channel, hub_hash(h, channel)), struct lookup, node);
-}
-
-enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns,
-                               struct dun_slice channel)
-{
-    struct hub *h = s->hub;
-    if (find_lookup(h, channel) != NULL) return QUOTA_HOLD; /* no publish may overtake a held one */
-    if (has_room(s, ns)) return QUOTA_ALLOW;
-    struct hub_log log = hub_log_of(h, NULL, channel);
-    struct log_query q = hub_log_query(&log, channel);
-    struct log_span span;
-    if (hub_log_locate(h, &log, &q, &span) == LOG_RETRY) return QUOTA_HOLD;
-    if (span.pos.cached && pattern_in_tree(channel)) return QUOTA_HOLD;
-    if (exists(&span.pos)) return QUOTA_ALLOW;
-    counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
-    return QUOTA_REFUSE;
-}
-
-static void end_lookup(struct waiter *w)
-{
-    dun_map_remove(&w->hub->lookups.by_channel, &DUN_CONTAINER(w, struct lookup, waiter)->node);
-}
-
-static void on_lookup(struct waiter *w, bool ok, const struct log_page *page)
-{
-    end_lookup(w);
-    wait_complete_all(&DUN_CONTAINER(w, struct lookup, waiter)->publishes, ok, page);
-    dun_free(w);
-}
-
-/* Errors: as wait_for_page(). */
-static dun_err await_position(struct session *s, struct dun_slice channel, struct waiter *w)
-{
-    struct hub *h = s->hub;
-    struct lookup *l = find_lookup(h, channel);
-    if (l != NULL) return wait_in_queue(s, w, &l->publishes, 0);
-    struct hub_log log = hub_log_of(h, NULL, channel);
-    l = dun_malloc(sizeof *l);
-    *l = (struct lookup){.waiter = {.done = on_lookup, .forgotten = end_lookup}};
-    dun_err e = wait_in_queue(s, w, &l->publishes, 0);
-    if (e == DUN_OK)
-        e = hub_log_fetch(h, NULL, &l->waiter, &log, channel,
-                          &(struct log_range){.last = UINT64_MAX});
-    if (e == DUN_OK) {
-        dun_map_insert(&h->lookups.by_channel, &l->node, hub_hash(h, channel));
-        return DUN_OK;
-    }
-    wait_leave(w);
-    dun_free(l);
-    return e;
-}
-
-/* A publish that waits for the position of its channel. */
-struct held {
-    struct waiter waiter;
-    struct hub_publish publish; /* its texts are in `bytes` */
-    uint32_t tag;
-    size_t size;
-    uint8_t bytes[];
-};
-
-static void release_bytes(struct waiter *w)
-{
-    w->s->hub->lookups.bytes -= DUN_CONTAINER(w, struct held, waiter)->size;
-}
-
-static void on_position(struct waiter *w, bool came, const struct log_page *page)
-{
-    struct held *held = DUN_CONTAINER(w, struct held, waiter);
-    struct hub_publish *p = &held->publish;
-    struct session *s = w->s;
-    struct hub *h = s->hub;
-    release_bytes(w);
-    if (s->phase == SESSION_OPEN) {
-        struct node_reply r = {.err = came ? DUN_OK : DUN_E_OVERLOADED};
-        p->ns = hub_ns(h, p->channel); /* a reload may have moved it */
-        if (came && !exists(&page->position) && !has_room(s, p->ns)) {
-            counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
-            r.err = DUN_E_FULL;
-        }
-        if (r.err == DUN_OK) r.err = pending_publish(s, held->tag, p);
-        if (r.err != DUN_OK) s->proto->replied(s, held->tag, &r);
-    }
-    dun_free(held);
-}
-
-dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p)
-{
-    struct hub *h = s->hub;
-    size_t size = sizeof(struct held) + p->channel.len + p->key.len + p->data.len + p->tags.len +
-                  p->info.len + p->user.len;
-    if (h->lookups.bytes + size > HELD_BYTES_MAX) return DUN_E_OVERLOADED;
-    struct held *held = dun_malloc(size);
-    struct hub_publish *copy = &held->publish;
-    *held = (struct held){.waiter = {.done = on_position, .forgotten = release_bytes},
-                          .publish = *p,
-                          .tag = tag,
-                          .size = size};
-    struct dun_slice *texts[] = {&copy->channel, &copy->key,  &copy->data,
-                                 &copy->tags,    &copy->info, &copy->user};
-    uint8_t *at = held->bytes;
-    for (size_t i = 0; i < DUN_COUNT(texts); i++) {
-        if (texts[i]->len > 0) memcpy(at, texts[i]->data, texts[i]->len);
-        texts[i]->data = at;
-        at += texts[i]->len;
-    }
-    dun_err e = await_position(s, p->channel, &held->waiter);
-    if (e == DUN_OK)
-        h->lookups.bytes += size;
-    else
-        dun_free(held);
-    return e;
 }
 
 bool quota_remembers(const struct session *s)
@@ -204,7 +68,8 @@ bool quota_admits_pattern(const struct session *s, const struct hub_namespace *n
     const struct hub *h = s->hub;
     uint32_t mine = begun(h, s->extra->begun.window, s->extra->begun.used);
     if (hub_find(h, pattern) != NULL) return true;
-    return resumes ? mine < client_max(h) || mine < hub_channel_limit(h->options) : has_room(s, ns);
+    return resumes ? mine < client_max(h) || mine < hub_channel_limit(h->options)
+                   : quota_has_room(s, ns);
 }
 
 void quota_pattern_opened(struct session *s, const struct hub_namespace *ns, bool resumes)

@@ -4,17 +4,8 @@
 
 #include "transport/hub/session.h"
 
-enum quota_verdict {
-    QUOTA_ALLOW, /* the channel exists, or the quota allows a new one */
-    QUOTA_REFUSE,
-    QUOTA_HOLD /* only an edge's voter knows whether the channel exists; use quota_hold() */
-};
-
-enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns,
-                               struct dun_slice channel);
-/* As pending_publish(), once an edge's voter has said that the channel exists. Else the protocol
- * gets the refusal as its answer. */
-dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p) DUN_MUST_USE;
+/* May the client create another channel in @ns? */
+bool quota_has_room(const struct session *s, const struct hub_namespace *ns);
 /* Has the client created a channel in this minute? */
 bool quota_remembers(const struct session *s);
 /* Counts a new channel in namespace @ns. @s: the client; NULL: it has disconnected. */

@@ -3,8 +3,8 @@
 
 #include "transport/codec/payload.h"
 #include "transport/hub/access/access.h"
-#include "transport/hub/log/quota.h"
 #include "transport/hub/options.h"
+#include "transport/hub/publish/lookup.h"
 #include "transport/hub/publish/pending.h"
 
 /* A source takes publishes without a majority, but not from a peer that has lost it. */

@@ -41,8 +41,7 @@ static void note_emptied(void *world, struct dun_slice pattern)
 
 static int begin(void **state)
 {
-    static const struct tree_reader_ops ops = {
-        .page = take_page, .aliases = take_aliases, .emptied = note_emptied};
+    static const struct tree_reader_ops ops = {.page = take_page, .emptied = note_emptied};
     struct world *w = *state = dun_calloc(1, sizeof *w);
     w->store = fx_tree_store();
     w->host = (struct log_host){.ctx = w, .lock = toggle_lock, .unlock = toggle_lock};
@@ -76,7 +75,10 @@ static void commit(struct world *w, const char *const *channels, uint32_t count)
     struct store_msg *msgs[8];
     for (uint32_t i = 0; i < count; i++)
         msgs[i] = store_msg_ref(fx_publish(w->store, 0, 1000, channels[i], "@t:a/x").msg);
-    tree_reader_commits(&w->reader, msgs, count);
+    struct tree_commits commits = {.msgs = msgs, .count = count};
+    struct store_msg *const *aliases;
+    for (uint32_t n; (n = tree_reader_match(&w->reader, &commits, &aliases)) != 0;)
+        take_aliases(w, aliases, n);
     for (uint32_t i = 0; i < count; i++)
         store_msg_unref(msgs[i]);
 }
