@@ -5,7 +5,7 @@
 #ifndef DUN_TESTS_TREE_MODEL_H
 #define DUN_TESTS_TREE_MODEL_H
 
-#include "tests/lib/mutation.h"
+#include "tests/model_lib/run.h"
 #include "transport/hub/session.h"
 
 enum {

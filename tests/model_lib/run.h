@@ -1,6 +1,6 @@
-/* tests/lib/mutation.h: how a model test searches for a seeded fault (store/rules.h). */
-#ifndef DUN_TESTS_LIB_MUTATION_H
-#define DUN_TESTS_LIB_MUTATION_H
+/* tests/model_lib/run.h: how a model test searches for a seeded fault (store/rules.h). */
+#ifndef DUN_TESTS_MODEL_LIB_RUN_H
+#define DUN_TESTS_MODEL_LIB_RUN_H
 
 #include "base/assert.h"
 
