@@ -125,6 +125,7 @@ endif()
 
 if(NOT DUN_SANITIZE MATCHES "thread") # these have none
   add_subdirectory(sim)
+  dun_library(dun_test_model DIRS tests/model_lib LINK dun_protocol)
   add_subdirectory(feed)
   add_subdirectory(tree)
   add_subdirectory(fuzz)

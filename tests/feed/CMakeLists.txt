@@ -11,7 +11,7 @@ add_executable(feed_model ${sources} ${CMAKE_SOURCE_DIR}/transport/loop/feed_rel
 set_property(SOURCE ${CMAKE_SOURCE_DIR}/transport/loop/feed_relay.c PROPERTY COMPILE_OPTIONS -ffunction-sections)
 target_link_options(feed_model PRIVATE -Wl,--gc-sections)
 target_compile_definitions(feed_model PRIVATE DUN_SIM_MUTATIONS)
-target_link_libraries(feed_model dun_test_edge_host dun_protocol)
+target_link_libraries(feed_model dun_test_model dun_test_edge_host dun_protocol)
 
 set(model $<TARGET_FILE:feed_model>)
 if(DUN_SANITIZE)

@@ -4,9 +4,6 @@
 #include "tests/feed/model.h"
 #include "transport/codec/http.h"
 #include "transport/codec/json.h"
-#include "transport/codec/ws.h"
-#include "transport/hub/log/epoch.h"
-#include "transport/protocol/route.h"
 
 #include <stdio.h>
 
@@ -46,21 +43,6 @@ static const char *name_of(const struct client *c, char out[8])
 }
 
 /* ---- writing ---- */
-
-static void send_bytes(struct client *c, struct dun_buf *b)
-{
-    session_receive(&c->session, b->data, b->len);
-    dun_buf_deinit(b);
-}
-
-static void send_frame(struct client *c, struct dun_buf *text)
-{
-    static const uint8_t mask[4] = {1, 2, 3, 4};
-    struct dun_buf frame = {0};
-    ws_write(&frame, WS_TEXT, dun_buf_view(text), mask);
-    dun_buf_deinit(text);
-    send_bytes(c, &frame);
-}
 
 static void write_position(struct dun_buf *b, const struct client *c)
 {
@@ -118,23 +100,20 @@ static void connect_to(struct model *m, struct client *c)
     struct peer *p = m->peers[below(m, PEERS)];
     const struct transport *t = c->transport;
     struct dun_buf b = {0}, body = {0};
-    c->hub = m->edge != NULL && !one_in(m, 5) ? edge_hub(m) : peer_hub(p);
+    struct hub *hub = m->edge != NULL && !one_in(m, 5) ? edge_hub(m) : peer_hub(p);
     c->at_plain_peer = c->view.epoch[0] != '\0' && !m->calm && one_in(m, 8);
-    if (c->at_plain_peer) c->hub = peer_hub(m->plain_peer);
-    c->has_head = c->view.told_expired = c->view.told_unreadable = false;
+    if (c->at_plain_peer) hub = peer_hub(m->plain_peer);
+    c->view.told_expired = c->view.told_unreadable = false;
     for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
         at->gap_count = 0;
         at->backlog = peer_backlog(p);
     }
-    session_init(&c->session, c->hub, &protocol_http);
+    sock_open(&c->sock, hub);
     write_connect(&body, c);
     if (t->framing == WEBSOCKET) {
-        dun_buf_printf(&b,
-                       "GET %s HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
-                       "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n",
-                       t->path, "dGhlIHNhbXBsZSBub25jZQ==");
-        send_bytes(c, &b);
-        send_frame(c, &body);
+        sock_upgrade(&c->sock, t->path);
+        sock_send_frame(&c->sock, dun_buf_view(&body));
+        dun_buf_deinit(&body);
         return;
     }
     if (body.len > 0) {
@@ -152,54 +131,20 @@ static void connect_to(struct model *m, struct client *c)
         dun_buf_printf(&b, " HTTP/1.1\r\nHost: h\r\nLast-Event-ID: %s\r\n\r\n", c->token);
     }
     dun_buf_deinit(&body);
-    send_bytes(c, &b);
-}
-
-void client_disconnect(struct client *c)
-{
-    if (c->hub != NULL) session_deinit(&c->session);
-    c->hub = NULL;
-    dun_buf_deinit(&c->input);
+    sock_send(&c->sock, &b);
 }
 
 /* ---- what it is told ---- */
 
-/* Empty if there is none; a string without its quotes. */
-static struct dun_slice member(struct dun_slice object, const char *name)
-{
-    struct json_member m;
-    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
-    return m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
-}
-
-static uint64_t number(struct dun_slice text)
-{
-    uint64_t n = 0;
-    dun_err e = text.len == 0 ? DUN_OK : json_get_u64(text, &n);
-    DUN_ASSERT(e == DUN_OK);
-    return n;
-}
-
 static uint32_t partition_of(struct dun_slice epoch_text)
 {
-    uint64_t epoch = 0;
-    bool ok = sub_epoch_parse(epoch_text, &epoch);
-    DUN_ASSERT(ok);
-    return (uint32_t)(epoch - FIRST_EPOCH);
+    return (uint32_t)(epoch_of(epoch_text) - FIRST_EPOCH);
 }
 
 static struct cursor *cursor_of(struct client *c, struct dun_slice channel)
 {
     bool second = c->cursor_count > 1 && channel.data[channel.len - 1] == '0' + c->cursors[1].key;
     return &c->cursors[second];
-}
-
-static void take_gap(struct model *m, struct client *c, struct cursor *at, struct dun_slice gap)
-{
-    struct told_gap told = {.from = number(member(gap, "from")), .to = number(member(gap, "to"))};
-    struct dun_slice reason = member(gap, "reason");
-    snprintf(told.reason, sizeof told.reason, "%.*s", (int)reason.len, (const char *)reason.data);
-    oracle_gap(m, c, at, told);
 }
 
 static void take_payload(struct model *m, struct client *c, struct cursor *at,
@@ -244,7 +189,7 @@ static void take_subscribed(struct model *m, struct client *c, struct dun_slice 
                         number(member(result, "offset")));
         return;
     }
-    if (gap.len > 0) take_gap(m, c, c->cursors, gap);
+    if (gap.len > 0) oracle_gap(m, c, c->cursors, gap_of(gap));
     oracle_position(m, c, c->cursors, partition_of(member(result, "epoch")),
                     number(member(result, "offset")));
     if (pubs.len == 0 || json_array(pubs, &it) != DUN_OK) return;
@@ -271,7 +216,8 @@ static bool take_reply(struct model *m, struct client *c, struct dun_slice reply
         write_subscribe(&b, c);
     }
     if (talks && dun_slice_is(reply, "{}")) dun_buf_str(&b, "{}");
-    if (b.len > 0) send_frame(c, &b);
+    if (b.len > 0) sock_send_frame(&c->sock, dun_buf_view(&b));
+    dun_buf_deinit(&b);
     return true;
 }
 
@@ -305,7 +251,7 @@ static void take_item(struct model *m, struct client *c, struct dun_slice item)
     }
     struct cursor *at = channel.len > 0 ? cursor_of(c, channel) : c->cursors;
     struct dun_slice data = channel.len > 0 ? member(item, "data") : item;
-    if (member(item, "gap").len > 0) take_gap(m, c, at, member(item, "gap"));
+    if (member(item, "gap").len > 0) oracle_gap(m, c, at, gap_of(member(item, "gap")));
     if (member(data, "seq").len > 0) take_payload(m, c, at, data);
 }
 
@@ -337,62 +283,22 @@ static void take_poll(struct model *m, struct client *c, struct dun_slice body)
     take_id(m, c, member(body, "id"));
 }
 
-/* ---- reading ---- */
-
-/* Takes the text before @end off *rest. false: it is not complete. */
-static bool take_until(struct dun_slice *rest, const char *end, struct dun_slice *out)
-{
-    const uint8_t *at = rest->len == 0 ? NULL : memmem(rest->data, rest->len, end, strlen(end));
-    if (at == NULL) return false;
-    *out = dun_slice(rest->data, (size_t)(at - rest->data));
-    *rest = dun_slice(at + strlen(end), rest->len - out->len - strlen(end));
-    return true;
-}
-
-static bool take_frames(struct model *m, struct client *c, struct dun_slice *rest)
-{
-    struct ws_frame frame;
-    size_t used;
-    while (ws_decode(c->input.data + c->input.len - rest->len, rest->len, WS_CLIENT, 1 << 24,
-                     &frame, &used) == DUN_OK) {
-        *rest = dun_slice(rest->data + used, rest->len - used);
-        while (frame.opcode == WS_TEXT && frame.payload.len > 0)
-            if (!take_reply(m, c, dun_slice_take(&frame.payload, '\n'))) return false;
-    }
-    return true;
-}
-
 /* false: the client connects again. */
 static bool take_input(struct model *m, struct client *c)
 {
-    struct dun_slice rest = dun_buf_view(&c->input), piece;
+    struct dun_slice piece;
     const struct transport *t = c->transport;
     bool stays = true;
-    if (!c->has_head && !take_until(&rest, "\r\n\r\n", &piece)) return true;
-    c->has_head = true;
-    if (t->framing == WEBSOCKET) stays = take_frames(m, c, &rest);
+    if (!c->sock.has_head && !sock_take_head(&c->sock, &piece)) return true;
+    while (t->framing == WEBSOCKET && stays && sock_take_frame_line(&c->sock, &piece))
+        stays = take_reply(m, c, piece);
     while (t->framing != WEBSOCKET && stays &&
-           take_until(&rest, t->framing == EVENTS ? "\n\n" : "\n", &piece)) {
+           sock_take_until(&c->sock, t->framing == EVENTS ? "\n\n" : "\n", &piece)) {
         if (t->framing == LINES) stays = take_reply(m, c, piece);
         if (t->framing == EVENTS) stays = take_event(m, c, piece);
         if (t->framing == BODY) take_poll(m, c, piece);
     }
-    dun_buf_drop_front(&c->input, c->input.len - rest.len);
     return stays;
-}
-
-static void read_socket(struct client *c, size_t room)
-{
-    struct session *s = &c->session;
-    struct dun_slice piece;
-    while (room > 0 && session_out_peek(s, &piece, 1) > 0) {
-        size_t len = piece.len < room ? piece.len : room;
-        dun_buf_add(&c->input, piece.data, len);
-        session_out_consume(s, len);
-        room -= len;
-    }
-    session_set_blocked(s, s->out_bytes > 0);
-    if (s->held && !s->blocked) session_resume(s);
 }
 
 /* ---- life ---- */
@@ -424,7 +330,7 @@ static void visit(struct model *m, struct client *c)
 {
     uint32_t key = below(m, KEYS);
     if (m->keys[key].moves == 0 || !c->cursors->placed) return;
-    client_disconnect(c);
+    sock_close(&c->sock);
     c->cursor_count = 1;
     c->cursors[0] = (struct cursor){.key = key, .excused = m->keys[key].blurred};
 }
@@ -432,17 +338,15 @@ static void visit(struct model *m, struct client *c)
 void client_step(struct model *m, struct client *c)
 {
     if (!m->calm && one_in(m, 300)) c->wake_step = m->step + below(m, 300);
-    if (!m->calm && one_in(m, 150)) client_disconnect(c);
-    if (!m->calm && c->hub == NULL && one_in(m, 100)) choose_channels(m, c);
+    if (!m->calm && one_in(m, 150)) sock_close(&c->sock);
+    if (!m->calm && c->sock.hub == NULL && one_in(m, 100)) choose_channels(m, c);
     if (!m->calm && c >= m->clients + CLIENTS - VISITORS) visit(m, c);
     bool sleeps = !m->calm && m->step < c->wake_step;
-    if (c->hub == NULL && !sleeps) connect_to(m, c);
-    if (c->hub == NULL) return;
-    read_socket(c, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
-    const struct session *s = &c->session;
+    if (c->sock.hub == NULL && !sleeps) connect_to(m, c);
+    if (c->sock.hub == NULL) return;
+    sock_read(&c->sock, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
     bool stays = sleeps || take_input(m, c);
-    if (stays && s->phase != SESSION_ABORTED && (s->phase == SESSION_OPEN || s->out_bytes != 0))
-        return;
+    if (stays && !sock_has_ended(&c->sock)) return;
     tally.turned_away += c->at_plain_peer;
-    client_disconnect(c);
+    sock_close(&c->sock);
 }

@@ -1,9 +1,9 @@
 /* tests/feed/edge.c: an edge that takes its Kafka channels from a voter, and the voters' cores.
  * The link between them delays and loses packets, breaks, and falls silent. The model commits each
  * read barrier itself, a little later. */
+#include "tests/model_lib/edge.h"
 #include "store/cache.h"
 #include "tests/feed/model.h"
-#include "tests/unit/cluster/edge/fake_host.h"
 #include "tests/unit/transport/hub_fake.h"
 #include "transport/loop/loop_impl.h"
 
@@ -179,12 +179,7 @@ static void carry_down(struct model *m, uint32_t i)
 
 static dun_err take_request(void *ctx, const struct edge_request *r)
 {
-    struct edge_client *c = ((struct edge *)ctx)->core.client;
-    if (r->type == EDGE_OPEN) return edge_client_open(c, r->channel, r->cookie);
-    if (r->type == EDGE_READ) return edge_client_read(c, r->channel, &r->range, r->cookie);
-    DUN_ASSERT(r->type == EDGE_CLOSE);
-    edge_client_close(c, r->channel, r->cookie);
-    return DUN_OK;
+    return pass_request(((struct edge *)ctx)->core.client, r);
 }
 
 static dun_err take_submit(void *ctx, uint64_t cookie, const struct hub_publish *p)
@@ -226,17 +221,9 @@ static void send_submits(struct edge *e)
     }
 }
 
-/* @full: the worker's inbox had no room for messages, so it compares its cursors with the cache. */
 static void take_effect(struct edge *e, struct fake_effect *x, bool full)
 {
-    static const bool all[DUN_GROUPS_MAX] = {true, true, true, true};
-    struct hub *h = &e->fx.hub;
-    DUN_ASSERT(x->type != FAKE_MISSED); /* a feed has no messages with skip_history */
-    if (x->msg != NULL && !full) hub_deliver(h, &x->msg, 1);
-    if (x->msg != NULL && full) hub_resync(h, all);
-    if (x->type == FAKE_REPLY)
-        hub_replied(h, &(struct node_reply){.cookie = x->cookie, .epoch = x->epoch, .seq = x->seq});
-    if (x->type == FAKE_PAGE) hub_completed(h, &x->page);
+    pass_effect(&e->fx.hub, x, full);
     tally.edge_pages += x->type == FAKE_PAGE && x->page.count != 0;
     tally.edge_jumps += x->type == FAKE_RESYNC;
     DUN_LIST_EACH (s, &e->submits, struct submit, node) {

@@ -7,9 +7,6 @@
 #include "store/feed_rules.h"
 #include "tests/feed/model.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000, QUIET_STEPS = 10 };
 
 int dun_mutation;
@@ -89,8 +86,8 @@ static void end_clients(struct model *m, struct hub *h)
     bool orderly = one_in(m, 2);
     if (orderly) hub_drain(h, UINT32_MAX);
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++) {
-        if (c->hub == h && orderly) client_step(m, c);
-        if (c->hub == h) client_disconnect(c);
+        if (c->sock.hub == h && orderly) client_step(m, c);
+        if (c->sock.hub == h) sock_close(&c->sock);
     }
 }
 
@@ -169,7 +166,7 @@ static void run_seed(uint64_t seed)
     while (!is_complete(m, m->step == FAULT_STEPS + CALM_STEPS_MAX))
         step(m);
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
-        client_disconnect(c);
+        sock_close(&c->sock);
     for (uint32_t i = 0; i < PEERS; i++)
         stop_peer(m, i);
     if (with_patterns) peer_destroy(m->plain_peer);
@@ -177,20 +174,9 @@ static void run_seed(uint64_t seed)
     dun_free(m);
 }
 
-static void run_seeds(uint64_t first, uint64_t last)
+static void find_mutations(struct run *r)
 {
-    for (uint64_t seed = first; seed <= last; seed++)
-        run_seed(seed);
-}
-
-static bool find_mutations(const char *which, uint64_t first, uint64_t last)
-{
-    bool known = false, found = true;
-#define X(constant, name, text)                                                         \
-    if (strcmp(which, "all") == 0 || strcmp(which, #name) == 0) {                       \
-        known = true;                                                                   \
-        found &= mutation_is_found(MUTATION_##constant, #name, run_seeds, first, last); \
-    }
+#define X(constant, name, text) run_mutation(r, MUTATION_##constant, #name);
     FEED_MUTATION_MAP(X)
     with_edge = true;
     FEED_EDGE_MUTATION_MAP(X)
@@ -199,17 +185,12 @@ static bool find_mutations(const char *which, uint64_t first, uint64_t last)
     with_one_partition = true;
     FEED_ONE_PART_MUTATION_MAP(X)
 #undef X
-    if (!known) printf("there is no mutation %s\n", which);
-    return known && found;
 }
 
-/* A run in which one of the cases never came up has not shown what it claims. */
 static bool report_tally(void)
 {
     bool all = true;
-#define X(name)                                                 \
-    printf("%s %llu\n", #name, (unsigned long long)tally.name); \
-    all &= tally.name > 0;
+#define X(name) all &= run_report_count(#name, tally.name);
     if (with_patterns) {
         PATTERN_TALLY_MAP(X)
         if (with_one_partition) return all;
@@ -230,14 +211,9 @@ int main(int argc, char **argv)
     with_patterns = with_one_partition || (argc > 1 && strcmp(argv[1], "--patterns") == 0);
     argc -= with_edge || with_patterns;
     argv += with_edge || with_patterns;
-    if (argc < 3 || argc > 4) {
-        fputs("usage: feed_model [--edge | --patterns | --one-partition] FIRST_SEED LAST_SEED "
-              "[MUTATION | all]\n",
-              stderr);
-        return 64;
-    }
-    uint64_t first = strtoull(argv[1], NULL, 10), last = strtoull(argv[2], NULL, 10);
-    if (argc == 4) return find_mutations(argv[3], first, last) ? 0 : 1;
-    run_seeds(first, last);
-    return report_tally() || first == last ? 0 : 1;
+    struct run r = {.command = "feed_model [--edge | --patterns | --one-partition]",
+                    .run_seed = run_seed,
+                    .find_mutations = find_mutations,
+                    .report_tally = report_tally};
+    return run_main(&r, argc, argv);
 }

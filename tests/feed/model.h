@@ -9,7 +9,8 @@
 #define DUN_TESTS_FEED_MODEL_H
 
 #include "tests/model_lib/run.h"
-#include "transport/hub/session.h"
+#include "tests/model_lib/sock.h"
+#include "tests/model_lib/told.h"
 
 enum {
     PARTITIONS = 3,
@@ -48,11 +49,6 @@ struct trip {
     uint32_t key, home;
     uint32_t moves_left;
     uint64_t quiet_until; /* the step until which no other record comes between them */
-};
-
-struct told_gap {
-    char reason[24];
-    uint64_t from, to;
 };
 
 /* The records that a peer reads at its start: from < seq <= end in each partition. */
@@ -103,10 +99,8 @@ struct client {
     struct view view;
     uint32_t speed;     /* bytes that it reads in a step */
     uint64_t wake_step; /* it neither reads nor connects before */
-    struct hub *hub;    /* NULL: it is not connected */
-    struct session session;
-    struct dun_buf input;
-    bool has_head, at_plain_peer;
+    struct sock sock;
+    bool at_plain_peer;
     char token[128]; /* that it came with */
 };
 
@@ -218,7 +212,6 @@ const struct backlog *edge_backlog(const struct model *m, uint32_t key, uint32_t
 
 void client_init(struct model *m, struct client *c, uint32_t index);
 void client_step(struct model *m, struct client *c);
-void client_disconnect(struct client *c);
 const char *client_transport(const struct client *c);
 
 /* ---- pattern.c; it ends the process as oracle.c does ---- */

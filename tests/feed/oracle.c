@@ -23,7 +23,7 @@ static const struct record *record_at(const struct model *m, uint32_t partition,
 
 static bool is_at_edge(const struct model *m, const struct client *c)
 {
-    return m->edge != NULL && c->hub == edge_hub(m);
+    return m->edge != NULL && c->sock.hub == edge_hub(m);
 }
 
 static bool is_reason(const struct told_gap *gap, const char *reason)

@@ -207,7 +207,7 @@ void view_message(struct model *m, struct client *c, struct dun_slice channel, u
     v->had[r->key] = seq;
     tally.values += retained;
     tally.pattern_messages++;
-    tally.pattern_edge_messages += m->edge != NULL && c->hub == edge_hub(m);
+    tally.pattern_edge_messages += m->edge != NULL && c->sock.hub == edge_hub(m);
 }
 
 /* The newest record of a key in @partition that the client lacks; 0: there is none. */

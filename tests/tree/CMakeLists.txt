@@ -6,7 +6,7 @@ foreach(file store/pattern.c store/pattern/pattern_logs.c store/tree.c store/pat
 endforeach()
 add_executable(tree_model ${sources})
 target_compile_definitions(tree_model PRIVATE DUN_SIM_MUTATIONS)
-target_link_libraries(tree_model dun_test_edge_host dun_protocol)
+target_link_libraries(tree_model dun_test_model dun_test_edge_host dun_protocol)
 
 set(model $<TARGET_FILE:tree_model>)
 if(DUN_SANITIZE)

@@ -4,9 +4,6 @@
 #include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/http.h"
 #include "transport/codec/json.h"
-#include "transport/codec/ws.h"
-#include "transport/hub/log/epoch.h"
-#include "transport/protocol/route.h"
 
 enum { FIRST_SUBSCRIBE_ID = 2 };
 
@@ -30,20 +27,6 @@ static void choose_patterns(struct model *m, struct client *c)
 
 /* ---- writing ---- */
 
-static void send_bytes(struct client *c, struct dun_buf *b)
-{
-    session_receive(&c->session, b->data, b->len);
-    dun_buf_deinit(b);
-}
-
-static void send_frame(struct client *c, const char *text)
-{
-    static const uint8_t mask[4] = {1, 2, 3, 4};
-    struct dun_buf frame = {0};
-    ws_write(&frame, WS_TEXT, dun_slice_str(text), mask);
-    send_bytes(c, &frame);
-}
-
 static void send_subscribe(const struct model *m, struct client *c, uint32_t i)
 {
     struct cursor *at = &c->cursors[i];
@@ -55,17 +38,13 @@ static void send_subscribe(const struct model *m, struct client *c, uint32_t i)
              FIRST_SUBSCRIBE_ID + i, at->text, position,
              at->filtered ? ",\"tf\":{\"key\":\"k\",\"cmp\":\"ex\"}" : "");
     oracle_ask(m, at);
-    send_frame(c, text);
+    sock_send_frame(&c->sock, dun_slice_str(text));
 }
 
 static void open_websocket(const struct model *m, struct client *c)
 {
-    struct dun_buf b = {0};
-    dun_buf_str(&b, "GET /connection/websocket HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\n"
-                    "Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
-                    "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n");
-    send_bytes(c, &b);
-    send_frame(c, "{\"id\":1,\"connect\":{}}");
+    sock_upgrade(&c->sock, "/connection/websocket");
+    sock_send_frame(&c->sock, dun_slice_str("{\"id\":1,\"connect\":{}}"));
     for (uint32_t i = 0; i < c->cursor_count; i++)
         send_subscribe(m, c, i);
 }
@@ -90,66 +69,32 @@ static void open_request(const struct model *m, struct client *c)
         dun_buf_printf(&b, "%s%x:%u", one ? "" : ":", FIRST_EPOCH + at->era, at->seq);
     }
     dun_buf_str(&b, "\r\n\r\n");
-    send_bytes(c, &b);
+    sock_send(&c->sock, &b);
 }
 
 static void connect_to_any(struct model *m, struct client *c)
 {
-    c->hub = m->edge != NULL && !one_in(m, 3) ? edge_hub(m) : peer_hub(m->peers[below(m, PEERS)]);
-    c->has_head = false;
+    struct hub *hub =
+        m->edge != NULL && !one_in(m, 3) ? edge_hub(m) : peer_hub(m->peers[below(m, PEERS)]);
     memset(c->begun, 0, sizeof c->begun);
     memset(c->gaps, 0, sizeof c->gaps);
-    session_init(&c->session, c->hub, &protocol_http);
+    sock_open(&c->sock, hub);
     if (c->transport == WEBSOCKET)
         open_websocket(m, c);
     else
         open_request(m, c);
 }
 
-void client_disconnect(struct client *c)
-{
-    if (c->hub != NULL) session_deinit(&c->session);
-    c->hub = NULL;
-    dun_buf_deinit(&c->input);
-}
-
 /* ---- what it is told ---- */
-
-/* Empty if there is none; a string without its quotes. */
-static struct dun_slice member(struct dun_slice object, const char *name)
-{
-    struct json_member m;
-    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
-    return m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
-}
-
-static uint64_t number(struct dun_slice text)
-{
-    uint64_t n = 0;
-    dun_err e = text.len == 0 ? DUN_OK : json_get_u64(text, &n);
-    DUN_ASSERT(e == DUN_OK);
-    return n;
-}
 
 static uint32_t era_of(struct dun_slice epoch_text)
 {
-    uint64_t epoch = 0;
-    bool ok = sub_epoch_parse(epoch_text, &epoch);
-    DUN_ASSERT(ok);
-    return (uint32_t)(epoch - FIRST_EPOCH);
+    return (uint32_t)(epoch_of(epoch_text) - FIRST_EPOCH);
 }
 
 static uint32_t index_of(const struct client *c, struct dun_slice subscription)
 {
     return c->cursor_count > 1 && dun_slice_is(subscription, c->cursors[1].text);
-}
-
-static struct told_gap gap_of(struct dun_slice gap)
-{
-    struct told_gap told = {.from = number(member(gap, "from")), .to = number(member(gap, "to"))};
-    struct dun_slice reason = member(gap, "reason");
-    snprintf(told.reason, sizeof told.reason, "%.*s", (int)reason.len, (const char *)reason.data);
-    return told;
 }
 
 static struct told_message message_of(struct dun_slice item, struct dun_slice channel)
@@ -164,7 +109,7 @@ static struct told_message message_of(struct dun_slice item, struct dun_slice ch
 static bool take_refusal(struct model *m, struct client *c)
 {
     oracle_refused(m, c);
-    client_disconnect(c);
+    sock_close(&c->sock);
     choose_patterns(m, c);
     return false;
 }
@@ -183,7 +128,7 @@ static bool take_reply(struct model *m, struct client *c, struct dun_slice reply
     }
     struct dun_slice result = member(reply, "subscribe"), error = member(reply, "error");
     if (member(push, "unsubscribe").len != 0) send_subscribe(m, c, i);
-    if (dun_slice_is(reply, "{}")) send_frame(c, "{}");
+    if (dun_slice_is(reply, "{}")) sock_send_frame(&c->sock, dun_slice_str("{}"));
     if (number(member(error, "code")) == CMD_ERR_PERMISSION_DENIED) return take_refusal(m, c);
     if (result.len == 0) return error.len == 0;
     struct cursor *at = &c->cursors[number(member(reply, "id")) - FIRST_SUBSCRIBE_ID];
@@ -297,62 +242,22 @@ static void take_poll(struct model *m, struct client *c, struct dun_slice body)
     if (moved) take_id(m, c, member(body, "id"));
 }
 
-/* ---- reading ---- */
-
-/* Takes the text before @end off *rest. false: it is not complete. */
-static bool take_until(struct dun_slice *rest, const char *end, struct dun_slice *out)
-{
-    const uint8_t *at = rest->len == 0 ? NULL : memmem(rest->data, rest->len, end, strlen(end));
-    if (at == NULL) return false;
-    *out = dun_slice(rest->data, (size_t)(at - rest->data));
-    *rest = dun_slice(at + strlen(end), rest->len - out->len - strlen(end));
-    return true;
-}
-
-static bool take_frames(struct model *m, struct client *c, struct dun_slice *rest)
-{
-    struct ws_frame frame;
-    size_t used;
-    while (ws_decode(c->input.data + c->input.len - rest->len, rest->len, WS_CLIENT, 1 << 24,
-                     &frame, &used) == DUN_OK) {
-        *rest = dun_slice(rest->data + used, rest->len - used);
-        while (frame.opcode == WS_TEXT && frame.payload.len > 0)
-            if (!take_reply(m, c, dun_slice_take(&frame.payload, '\n'))) return false;
-    }
-    return true;
-}
-
 /* false: the client connects again. */
 static bool take_input(struct model *m, struct client *c)
 {
-    struct dun_slice rest = dun_buf_view(&c->input), piece;
-    if (!c->has_head) {
-        if (!take_until(&rest, "\r\n\r\n", &piece)) return true;
+    struct dun_slice piece;
+    if (!c->sock.has_head) {
+        if (!sock_take_head(&c->sock, &piece)) return true;
         if (dun_slice_starts(piece, "HTTP/1.1 403") || dun_slice_starts(piece, "HTTP/1.1 401"))
             return take_refusal(m, c);
         DUN_ASSERT(dun_slice_starts(piece, "HTTP/1.1 200") || c->transport == WEBSOCKET);
-        c->has_head = true;
     }
-    if (c->transport == WEBSOCKET && !take_frames(m, c, &rest)) return false;
-    if (c->transport == POLL && take_until(&rest, "\n", &piece)) take_poll(m, c, piece);
-    while (c->transport != WEBSOCKET && take_until(&rest, "\n\n", &piece))
+    while (c->transport == WEBSOCKET && sock_take_frame_line(&c->sock, &piece))
+        if (!take_reply(m, c, piece)) return false;
+    if (c->transport == POLL && sock_take_until(&c->sock, "\n", &piece)) take_poll(m, c, piece);
+    while (c->transport != WEBSOCKET && sock_take_until(&c->sock, "\n\n", &piece))
         take_event(m, c, piece);
-    dun_buf_drop_front(&c->input, c->input.len - rest.len);
     return true;
-}
-
-static void read_socket(struct client *c, size_t room)
-{
-    struct session *s = &c->session;
-    struct dun_slice piece;
-    while (room > 0 && session_out_peek(s, &piece, 1) > 0) {
-        size_t len = piece.len < room ? piece.len : room;
-        dun_buf_add(&c->input, piece.data, len);
-        session_out_consume(s, len);
-        room -= len;
-    }
-    session_set_blocked(s, s->out_bytes > 0);
-    if ((s->held || s->yielded) && !s->blocked) session_resume(s);
 }
 
 /* ---- life ---- */
@@ -367,15 +272,13 @@ void client_init(struct model *m, struct client *c, uint32_t index)
 void client_step(struct model *m, struct client *c)
 {
     if (!m->calm && one_in(m, 200)) c->wake_step = m->step + below(m, 200);
-    if (!m->calm && one_in(m, c->cursors->in_round ? 20 : 80)) client_disconnect(c);
+    if (!m->calm && one_in(m, c->cursors->in_round ? 20 : 80)) sock_close(&c->sock);
     bool sleeps = !m->calm && m->step < c->wake_step;
-    if (c->hub == NULL && sleeps) return;
-    if (c->hub == NULL && !m->calm && one_in(m, c->transport == POLL ? 30 : 6))
+    if (c->sock.hub == NULL && sleeps) return;
+    if (c->sock.hub == NULL && !m->calm && one_in(m, c->transport == POLL ? 30 : 6))
         choose_patterns(m, c);
-    if (c->hub == NULL) connect_to_any(m, c);
-    read_socket(c, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
-    const struct session *s = &c->session;
+    if (c->sock.hub == NULL) connect_to_any(m, c);
+    sock_read(&c->sock, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
     bool stays = sleeps || take_input(m, c);
-    if (!stays || s->phase == SESSION_ABORTED || (s->phase != SESSION_OPEN && s->out_bytes == 0))
-        client_disconnect(c);
+    if (!stays || sock_has_ended(&c->sock)) sock_close(&c->sock);
 }

@@ -1,8 +1,8 @@
 /* tests/tree/edge.c: an edge. Its link to the voters delays and loses packets, breaks, and falls
  * silent. */
+#include "tests/model_lib/edge.h"
 #include "store/cache.h"
 #include "tests/tree/model.h"
-#include "tests/unit/cluster/edge/fake_host.h"
 #include "tests/unit/transport/hub_fake.h"
 
 struct edge {
@@ -42,24 +42,12 @@ static void disturb_link(struct model *m, uint32_t i)
 
 static dun_err take_request(void *ctx, const struct edge_request *r)
 {
-    struct edge_client *c = ((struct edge *)ctx)->core.client;
-    if (r->type == EDGE_OPEN) return edge_client_open(c, r->channel, r->cookie);
-    if (r->type == EDGE_READ) return edge_client_read(c, r->channel, &r->range, r->cookie);
-    DUN_ASSERT(r->type == EDGE_CLOSE);
-    edge_client_close(c, r->channel, r->cookie);
-    return DUN_OK;
+    return pass_request(((struct edge *)ctx)->core.client, r);
 }
 
-/* @full: the worker's inbox had no room for a message, so it compares its cursors with the cache. */
 static void take_effect(struct hub *h, struct fake_effect *x, bool full)
 {
-    static const bool all[DUN_GROUPS_MAX] = {true, true, true, true};
-    DUN_ASSERT(x->type != FAKE_MISSED); /* a tree has no messages with skip_history */
-    if (x->msg != NULL && !full) hub_deliver(h, &x->msg, 1);
-    if (x->msg != NULL && full) hub_resync(h, all);
-    if (x->type == FAKE_REPLY)
-        hub_replied(h, &(struct node_reply){.cookie = x->cookie, .epoch = x->epoch, .seq = x->seq});
-    if (x->type == FAKE_PAGE) hub_completed(h, &x->page);
+    pass_effect(h, x, full);
     tally.edge_pages += x->type == FAKE_PAGE && x->page.count != 0;
 }
 

@@ -5,8 +5,6 @@
 #include "store/tree_rules.h"
 #include "tests/tree/model.h"
 
-#include <stdlib.h>
-
 enum { FAULT_STEPS = 700, CALM_STEPS_MAX = 2000 };
 
 int dun_mutation;
@@ -95,7 +93,7 @@ static void run_seed(uint64_t seed)
     while (!oracle_complete(m, m->step == FAULT_STEPS + CALM_STEPS_MAX))
         step(m);
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
-        client_disconnect(c);
+        sock_close(&c->sock);
     if (m->edge != NULL) edge_destroy(m);
     for (uint32_t i = 0; i < PEERS; i++)
         peer_destroy(m->peers[i]);
@@ -103,33 +101,17 @@ static void run_seed(uint64_t seed)
     dun_free(m);
 }
 
-static void run_seeds(uint64_t first, uint64_t last)
+static void find_mutations(struct run *r)
 {
-    for (uint64_t seed = first; seed <= last; seed++)
-        run_seed(seed);
-}
-
-static bool find_mutations(const char *which, uint64_t first, uint64_t last)
-{
-    bool known = false, found = true;
-#define X(constant, name, text)                                                         \
-    if (strcmp(which, "all") == 0 || strcmp(which, #name) == 0) {                       \
-        known = true;                                                                   \
-        found &= mutation_is_found(MUTATION_##constant, #name, run_seeds, first, last); \
-    }
+#define X(constant, name, text) run_mutation(r, MUTATION_##constant, #name);
     TREE_MUTATION_MAP(X)
 #undef X
-    if (!known) printf("there is no mutation %s\n", which);
-    return known && found;
 }
 
-/* A run in which one of the cases never came up has not shown what it claims. */
 static bool report_tally(void)
 {
     bool all = true;
-#define X(name)                                                 \
-    printf("%s %llu\n", #name, (unsigned long long)tally.name); \
-    all &= tally.name > 0;
+#define X(name) all &= run_report_count(#name, tally.name);
     TALLY_MAP(X)
 #undef X
     return all;
@@ -137,12 +119,9 @@ static bool report_tally(void)
 
 int main(int argc, char **argv)
 {
-    if (argc < 3 || argc > 4) {
-        fputs("usage: tree_model FIRST_SEED LAST_SEED [MUTATION | all]\n", stderr);
-        return 64;
-    }
-    uint64_t first = strtoull(argv[1], NULL, 10), last = strtoull(argv[2], NULL, 10);
-    if (argc == 4) return find_mutations(argv[3], first, last) ? 0 : 1;
-    run_seeds(first, last);
-    return report_tally() || first == last ? 0 : 1;
+    struct run r = {.command = "tree_model",
+                    .run_seed = run_seed,
+                    .find_mutations = find_mutations,
+                    .report_tally = report_tally};
+    return run_main(&r, argc, argv);
 }

@@ -6,7 +6,8 @@
 #define DUN_TESTS_TREE_MODEL_H
 
 #include "tests/model_lib/run.h"
-#include "transport/hub/session.h"
+#include "tests/model_lib/sock.h"
+#include "tests/model_lib/told.h"
 
 enum {
     PEERS = 2,
@@ -109,11 +110,6 @@ struct cursor {
     } asked; /* what was committed when it subscribed */
 };
 
-struct told_gap {
-    char reason[24]; /* empty: there is no gap */
-    uint64_t from, to;
-};
-
 struct told_message {
     uint32_t op;
     uint64_t offset;
@@ -130,10 +126,7 @@ struct client {
     uint32_t cursor_count;
     uint32_t speed;     /* bytes that it reads in a step */
     uint64_t wake_step; /* it neither reads nor connects before */
-    struct hub *hub;    /* NULL: it is not connected */
-    struct session session;
-    struct dun_buf input;
-    bool has_head;
+    struct sock sock;
     bool begun[CURSORS];           /* on this connection */
     struct told_gap gaps[CURSORS]; /* those whose epoch it has yet to learn */
 };
@@ -234,7 +227,6 @@ struct hub *edge_hub(const struct model *m);
 
 void client_init(struct model *m, struct client *c, uint32_t index);
 void client_step(struct model *m, struct client *c);
-void client_disconnect(struct client *c);
 
 /* ---- oracle.c; each ends the process with ORACLE_STATUS if a rule is broken ---- */
 

@@ -26,7 +26,8 @@ static void require(const struct scene *s, bool holds, const char *what, uint64_
     if (holds) return;
     printf("seed %llu, step %llu, client %d (%s%s%s%s), %s at %u:%u: %s %llu\n",
            (unsigned long long)m->seed, (unsigned long long)m->step, (int)(c - m->clients),
-           transports[c->transport], c->hub != NULL && c->hub == edge_hub(m) ? ", at the edge" : "",
+           transports[c->transport],
+           c->sock.hub != NULL && c->sock.hub == edge_hub(m) ? ", at the edge" : "",
            s->at->conflated ? ", conflated" : "", s->at->filtered ? ", filtered" : "", s->at->text,
            s->at->era, s->at->seq, what, (unsigned long long)number);
     fflush(stdout);
@@ -116,7 +117,8 @@ static bool is_lost(const struct scene *s, const struct message *x)
 {
     bool lost = false;
     for (uint32_t i = 0; i < PEERS; i++)
-        if (s->client->hub == edge_hub(s->model) || s->client->hub == peer_hub(s->model->peers[i]))
+        if (s->client->sock.hub == edge_hub(s->model) ||
+            s->client->sock.hub == peer_hub(s->model->peers[i]))
             lost |= x->lost_at[i];
     if (!s->at->conflated) return lost;
     bool may_be_newest = x->next == 0 || x->next > s->at->asked.head;
@@ -263,7 +265,7 @@ void oracle_message(struct model *m, const struct client *c, struct cursor *at,
     at->shown[x->channel] = seq;
     tally.values += is_value;
     tally.messages++;
-    tally.edge_messages += c->hub == edge_hub(m);
+    tally.edge_messages += c->sock.hub == edge_hub(m);
     if (told->offset != 0 && !at->loose) oracle_position(m, c, at, at->era, told->offset);
 }
 
