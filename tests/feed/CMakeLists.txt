@@ -1,10 +1,10 @@
 # The model test of feeds. The files that have the seeded faults of store/feed_rules.h are compiled
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-foreach(file cluster/edge/server_cursor.c store/ingest.c store/source.c transport/hub/cursor/backfill.c transport/hub/log/gap.c
-             transport/hub/cursor/parts.c transport/hub/cursor/resume.c transport/hub/cursor/start.c transport/hub/cursor/sub.c
+foreach(file cluster/edge/server_cursor.c store/ingest.c store/source.c transport/hub/cursor/*.c
              transport/source/cache.c transport/source/feed.c transport/kafka/consume/scan.c)
-  list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
+  file(GLOB found CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${file})
+  list(APPEND sources ${found})
 endforeach()
 # Of the relay, the model uses only the table of feeds. The linker drops the rest, which needs threads.
 add_executable(feed_model ${sources} ${CMAKE_SOURCE_DIR}/transport/loop/feed_relay.c)

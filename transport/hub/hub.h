@@ -48,7 +48,10 @@ enum {
     HUB_BUFFER_KEEP = 256 << 10, /* room that a buffer of a hub keeps when it is not in use */
     HUB_PUMP_MAX = 64,           /* messages read from the log under one lock */
     HUB_PUMP_UNIT = 4096,        /* bytes that cost as much to copy as a message to encode */
-    HUB_TIMED_MAX = 256,         /* deliveries of one turn that are timed */
+    /* Messages and HUB_PUMP_UNITs of bytes that one call of hub_pump() encodes from the logs, and
+     * once more as many inside answers to subscribes. It is a fraction of a millisecond. */
+    HUB_PUMP_BUDGET = 128,
+    HUB_TIMED_MAX = 256, /* deliveries of one turn that are timed */
 };
 
 struct hub_publish {
@@ -436,27 +439,13 @@ dun_err hub_channel_await(struct session *s, const struct hub_channel *c,
 void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m);
 /* If an edge's budget is nearly full, ends some subscriptions of the users that fill it. */
 void hub_channel_tick(struct hub *h);
+/* Ending subscriptions changes the table, so a walk over the table only notes the names for that. */
+void hub_note_channel(struct dun_buf *names, const struct hub_channel *c);
+struct hub_channel *hub_pop_noted(const struct hub *h, struct dun_buf *names);
 void hub_channel_check(const struct hub *h);
 
 /* Puts @s in the queue of sessions with a cursor that is behind its log, or takes it out. */
 void hub_lag(struct session *s);
 void hub_unlag(struct session *s);
-
-/* One message in the encodings that its receivers need. Zero-initialise to start. */
-enum { HUB_ENCODED_MAX = 16 /* with more encodings, some are made more than once */ };
-struct hub_encoded {
-    struct {
-        const struct hub_encoding *by;
-        struct dun_blob *blob;
-        bool numbered;
-    } at[HUB_ENCODED_MAX];
-    struct filter_tags tags;
-    struct dun_buf tags_text; /* which they may point into */
-    bool has_tags;            /* they are read */
-};
-/* Where the bytes in this encoding belong, with the message's position if @numbered. NULL is there
- * until the caller has made them. */
-struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered);
-void hub_encoded_deinit(struct hub_encoded *e);
 
 #endif

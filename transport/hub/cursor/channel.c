@@ -67,8 +67,7 @@ static void refuse_channel(struct hub *h, const struct hub_channel *c)
     }
 }
 
-/* refuse_channel() changes the table, so a walk over the table only notes the names for it. */
-static void note_name(struct dun_buf *names, const struct hub_channel *c)
+void hub_note_channel(struct dun_buf *names, const struct hub_channel *c)
 {
     _Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "a name's length is noted in one byte");
     dun_buf_slice(names, hub_channel_name(c));
@@ -76,7 +75,7 @@ static void note_name(struct dun_buf *names, const struct hub_channel *c)
 }
 
 /* Returns a noted channel that still exists. If none is left, frees @names and returns NULL. */
-static struct hub_channel *pop_noted(const struct hub *h, struct dun_buf *names)
+struct hub_channel *hub_pop_noted(const struct hub *h, struct dun_buf *names)
 {
     while (names->len != 0) {
         size_t len = names->data[names->len - 1];
@@ -106,9 +105,9 @@ void hub_channel_tick(struct hub *h)
     for (size_t i = 0; i < RECLAIM_BUCKETS_MAX && i < table->bucket_count; i++) {
         struct dun_map_node *n = table->buckets[h->channels.reclaim_bucket++ % table->bucket_count];
         for (; n != NULL; n = n->next)
-            note_name(&names, DUN_CONTAINER(n, struct hub_channel, node));
+            hub_note_channel(&names, DUN_CONTAINER(n, struct hub_channel, node));
     }
-    for (const struct hub_channel *c; (c = pop_noted(h, &names)) != NULL;)
+    for (const struct hub_channel *c; (c = hub_pop_noted(h, &names)) != NULL;)
         if (c->charged && is_reclaimed(h, c)) refuse_channel(h, c);
 }
 
@@ -223,11 +222,11 @@ static void bind_channels_again(struct hub *h, const struct log_source *old)
         if (charge_any_subscriber(c))
             open_log(h, c);
         else
-            note_name(&refused, c);
+            hub_note_channel(&refused, c);
         if (hub_namespace_is_tree(c->ns) || c->is_part) compare_all(c);
         wake_cursors(c);
     }
-    for (const struct hub_channel *c; (c = pop_noted(h, &refused)) != NULL;)
+    for (const struct hub_channel *c; (c = hub_pop_noted(h, &refused)) != NULL;)
         refuse_channel(h, c);
 }
 
@@ -326,42 +325,6 @@ void hub_release(struct hub *h, struct hub_channel *c)
 }
 
 /* ---- messages ---- */
-
-void hub_missed(struct hub *h, const struct store_missed *missed)
-{
-    static const struct store_msg notice = {.kind = STORE_MSG_MISSED};
-    struct dun_buf names = {0};
-    for (const struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))
-        if (!c->log.source->sparse &&
-            store_missed_has(missed, store_skip_slot(c->log.group, hub_channel_name(c))))
-            note_name(&names, c);
-    for (struct hub_channel *c; (c = pop_noted(h, &names)) != NULL;)
-        DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
-            if (sub->started) sub_take_notice(sub, &notice);
-}
-
-struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered)
-{
-    size_t i = 0;
-    for (;; i++) {
-        if (e->at[i].by == by && e->at[i].numbered == numbered) return &e->at[i].blob;
-        if (e->at[i].by == NULL || i == HUB_ENCODED_MAX - 1) break;
-    }
-    dun_blob_unref(e->at[i].blob);
-    e->at[i].by = by;
-    e->at[i].numbered = numbered;
-    e->at[i].blob = NULL;
-    return &e->at[i].blob;
-}
-
-void hub_encoded_deinit(struct hub_encoded *e)
-{
-    for (size_t i = 0; i < HUB_ENCODED_MAX; i++)
-        dun_blob_unref(e->at[i].blob);
-    if (!e->has_tags) return;
-    filter_tags_deinit(&e->tags);
-    dun_buf_deinit(&e->tags_text);
-}
 
 void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m)
 {

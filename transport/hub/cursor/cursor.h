@@ -53,7 +53,13 @@ static inline bool sub_gets_gaps(const struct sub *sub)
     return sub->positioned || sub->resumed;
 }
 
-/* The same for the subscriptions of a channel. @c may be NULL. */
+/* The client of a plain subscription knows no positions. Its cursor counts all the same, to notice a loss. */
+static inline bool sub_is_plain(const struct sub *sub)
+{
+    return !sub_gets_gaps(sub) && !sub->numbered;
+}
+
+/* The subscriptions of a channel. @c may be NULL. */
 static inline struct sub *sub_first_in(const struct hub_channel *c)
 {
     return c == NULL ? NULL : DUN_ITEM(dun_list_first(&c->subs), struct sub, in_channel);
@@ -102,14 +108,6 @@ bool sub_any_in(const struct session *s, bool feed);
 bool sub_any_behind(const struct session *s);
 /* Returns true if this peer serves only feeds, and the client of @sub has subscriptions to them. */
 bool sub_is_beside_feeds(const struct sub *sub);
-/* A message that may be the cursor's next. */
-void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded);
-/* An edge's notice (store/msg.h) for a started subscription, which this may end. */
-void sub_take_notice(struct sub *sub, const struct store_msg *notice);
-/* A run: messages of one channel and epoch, each the next after the one before, and no holes. Gives
- * it as one piece to the subscribers of @c that take all of it as it is. false: there are others,
- * so offer each message too; those that have the run ignore it. */
-bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t count);
 /* Reads up to @max messages from the log, or until it is caught up or the client has enough to
  * read; returns the work done: messages and HUB_PUMP_UNITs of bytes, at least 1. The
  * subscription may be gone afterwards. */
@@ -130,14 +128,4 @@ void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none 
 struct log_query sub_query(const struct sub *sub); /* with the position of the cursor */
 /* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
 void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq);
-const struct hub_encoding *sub_encoding(const struct sub *sub);
-/* Whether the client has room for @m, which its cursor has read from a log. */
-bool sub_has_room(struct sub *sub, const struct store_msg *m);
-/* Sends @m, in the bytes at @blob if there are any; else it leaves them there. Returns the work done.
- * 0: the encoding cannot carry @m, which never happens in a tree. */
-uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob);
-/* Ends @sub, which has missed messages. The client keeps its other subscriptions if its protocol allows
- * that. */
-void sub_interrupt(struct sub *sub, enum hub_gap reason);
-
 #endif

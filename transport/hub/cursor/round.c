@@ -6,6 +6,7 @@
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round_state.h"
+#include "transport/hub/cursor/send.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/log/wait.h"
 

@@ -1,0 +1,200 @@
+/* transport/hub/cursor/catch_up.c: one turn of a cursor that is behind. It reads its log or its backfill,
+ * or learns that messages are lost. */
+#include "base/assert.h"
+#include "store/feed_rules.h"
+#include "transport/hub/cursor/backfill.h"
+#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/round.h"
+#include "transport/hub/cursor/send.h"
+#include "transport/hub/log/log.h"
+
+enum { FILTER_UNIT = 128 /* bytes of filter and tags that cost as much as encoding a message */ };
+
+static void tell_lost(struct sub *sub, const struct sub_gap *gap)
+{
+    struct session *s = sub->owner;
+    counter_add(&s->hub->counters, COUNTER_LOST + gap->reason, 1);
+    s->proto->lost(s, sub, gap);
+}
+
+/* The message after the cursor cannot be had. */
+static void lose(struct sub *sub, struct sub_gap gap)
+{
+    bool new_epoch = gap.reason == HUB_GAP_EPOCH_CHANGED;
+    sub_end_backfill(sub);
+    if (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part) {
+        /* Its next subscribe tells the gap, and gives it the values. */
+        sub_interrupt(sub, gap.reason);
+    } else if (sub_gets_gaps(sub)) {
+        tell_lost(sub, &gap);
+    } else if (new_epoch && (sub->channel->log.source->sparse || gap.to <= sub->seq)) {
+        sub_skip_gap(sub, &gap); /* the seqs show no loss, and the client knows of no epochs */
+        sub->behind = sub->conflated || sub->channel->ns->last_value; /* see sub_after_gap() */
+    } else if (new_epoch || sub_is_plain(sub)) {
+        sub_interrupt(sub, gap.reason);
+    } else {
+        send_too_slow(sub->owner);
+    }
+}
+
+/* The cursor is before a message without data. */
+static void step_over(struct sub *sub, const struct store_msg *hole)
+{
+    struct sub_gap gap = sub_gap_at(hole, hole);
+    if (sub->channel->is_part && sub_gets_gaps(sub)) {
+        lose(sub, gap);
+        return;
+    }
+    sub_skip_to(sub, sub->epoch, hole->seq);
+    if (sub_gets_gaps(sub)) tell_lost(sub, &gap);
+}
+
+/* Sends a message that others have had. Returns the work done; 0: see send_encoded(). */
+static uint32_t catch_up_by(struct sub *sub, struct store_msg *m, uint64_t epoch)
+{
+    const struct dun_blob *filter = sub->extra->filter;
+    /* A cursor that catches up indexes the tags of each message for itself. */
+    uint32_t filtering = filter == NULL ? 0 : (uint32_t)((filter->len + m->tags_len) / FILTER_UNIT);
+    struct dun_blob *blob = NULL;
+    if (!sub_wants(sub, m)) {
+        sub_skip_to(sub, epoch, m->seq);
+        return 1 + filtering;
+    }
+    uint32_t spent = sub_send(sub, m, epoch, &blob);
+    dun_blob_unref(blob);
+    return spent == 0 ? 0 : spent + filtering;
+}
+
+/* With conflation or in cache mode, a later message makes up for this one. */
+static bool is_superseded(const struct sub *sub, const struct backfill *b)
+{
+    return sub->channel->log.source->fed && sub_needs_only_newest(sub) && b->at + 1 < b->count &&
+           !log_is_hole(b->msgs[b->at + 1]);
+}
+
+/* Sends what the backfill holds. Returns the work done. This may end the subscription. */
+static uint32_t send_backfill(struct sub *sub, uint32_t max)
+{
+    struct session *s = sub->owner;
+    struct backfill *b = sub->extra->backfill;
+    uint32_t spent = 1;
+    while (b->at < b->count && spent <= max && sub_has_room(sub, b->msgs[b->at])) {
+        struct store_msg *m = b->msgs[b->at];
+        if (log_is_hole(m)) {
+            store_msg_ref(m);
+            backfill_pop(s->hub, b);
+            step_over(sub, m);
+            store_msg_unref(m);
+            return spent;
+        }
+        uint32_t more = 1;
+        if (is_superseded(sub, b))
+            sub_skip_to(sub, sub->epoch, m->seq);
+        else
+            more = catch_up_by(sub, m, sub->epoch);
+        if (more == 0) {
+            session_close(s, HUB_CLOSE_UNSUITED);
+            return spent;
+        }
+        spent += more;
+        backfill_pop(s->hub, b);
+    }
+    if (b->at < b->count) return spent;
+    if (sub->seq < b->to) sub_skip_to(sub, sub->epoch, b->to);
+    sub_end_backfill(sub);
+    return spent;
+}
+
+/* The next message is not in the log, but the source may have it. Returns as send_backfill(). */
+static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
+{
+    struct hub *h = sub->owner->hub;
+    if (sub->extra->backfill == NULL) sub_extra(sub)->backfill = backfill_create(h, sub);
+    struct backfill *b = sub->extra->backfill;
+    if (backfill_covers(b, sub->seq)) return send_backfill(sub, max);
+    if (b->gone > sub->seq)
+        lose(sub, (struct sub_gap){b->reason, sub->seq + 1, b->gone, sub->epoch});
+    else
+        (void)backfill_ask(h, b, sub->channel, sub->epoch, sub->seq); /* or at the next tick */
+    return 1;
+}
+
+/* The channel's first message has come in another log than was guessed; nothing is lost. This may
+ * end the subscription. */
+static void follow_move(struct sub *sub, const struct log_span *span)
+{
+    struct session *s = sub->owner;
+    sub_end_backfill(sub);
+    if (sub->recoverable && s->proto->restart != NULL) {
+        s->proto->restart(s, parts_whole_of(sub));
+        return;
+    }
+    sub_skip_to(sub, span->pos.epoch, span->next);
+}
+
+/* Sends @msgs, which the log has after the cursor; @pos is its position. Returns the work done.
+ * This may end the subscription. */
+static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
+                            struct store_msg *const *msgs, uint32_t count)
+{
+    struct session *s = sub->owner;
+    uint32_t hole = log_count_while(msgs, count, false), i = 0, more = 1, spent = 1;
+    /* A feed may have been read further without a message for this channel. */
+    if (count == 0 && sub->seq < pos->seq) sub_skip_to(sub, sub->epoch, pos->seq);
+    for (; i < hole && more > 0 && sub_has_room(sub, msgs[i]); i++) {
+        more = catch_up_by(sub, msgs[i], pos->epoch);
+        spent += more;
+    }
+    sub->behind = sub->seq < pos->seq;
+    if (more == 0) {
+        session_close(s, HUB_CLOSE_UNSUITED);
+    } else if (i == hole && hole < count) {
+        step_over(sub, msgs[hole]);
+    }
+    for (uint32_t k = 0; k < count; k++)
+        store_msg_unref(msgs[k]);
+    return spent;
+}
+
+static struct sub_gap gap_before_newest(const struct sub *sub, const struct log_span *span)
+{
+    struct sub_gap gap = sub_gap_of(span);
+    if (gap.to > sub_after_gap(sub, &span->pos)) gap.to = sub_after_gap(sub, &span->pos);
+    return gap;
+}
+
+uint32_t sub_catch_up(struct sub *sub, uint32_t max)
+{
+    struct hub *h = sub->owner->hub;
+    const struct log_source *source = sub->channel->log.source;
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct log_query q = sub_query(sub);
+    struct log_span span = {0};
+    q.newest_only = sub_needs_only_newest(sub);
+    if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
+    h->ops.log_lock(h->ops.ctx, q.group);
+    bool readable = h->ops.readable(h->ops.ctx);
+    if (readable && sub->conflated && q.newest_only) q.seq = conflate_skip(source, &q);
+    enum log_verdict verdict = readable ? source->ops->locate(source, &q, &span) : LOG_RETRY;
+    struct log_range next = {
+        .epoch = span.pos.epoch, .after = span.next, .last = UINT64_MAX, .count_max = max};
+    uint32_t count = verdict == LOG_HELD && span.pos.seq > span.next
+                         ? source->ops->read(source, &q, &next, msgs)
+                         : 0;
+    h->ops.log_unlock(h->ops.ctx, q.group);
+    if (q.seq > sub->seq) counter_add(&h->counters, COUNTER_CONFLATED, 1);
+    if (verdict != LOG_MOVED && span.next > sub->seq) {
+        sub_end_backfill(sub);
+        sub_skip_to(sub, sub->epoch, span.next);
+    }
+    if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
+    switch (verdict) {
+    case LOG_HELD: sub_end_backfill(sub); return send_logged(sub, &span.pos, msgs, count);
+    case LOG_FETCH_FIRST: return catch_up_from_source(sub, max);
+    case LOG_MOVED: follow_move(sub, &span); return 1;
+    case LOG_GAP: lose(sub, gap_before_newest(sub, &span)); return 1;
+    case LOG_RETRY: sub->behind = false; return 1; /* a resync follows when the log is known */
+    case LOG_SYNC_FIRST: break;                    /* a cursor that has been placed needs none */
+    }
+    DUN_UNREACHABLE();
+}

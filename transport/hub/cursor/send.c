@@ -1,0 +1,211 @@
+/* transport/hub/cursor/send.c: see the header. */
+#include "transport/hub/cursor/send.h"
+
+#include "base/assert.h"
+#include "store/feed_rules.h"
+#include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/shown.h"
+#include "transport/hub/log/log.h"
+
+enum {
+    PARTS_ADVANCE_MS = 5000 /* between two looks at how far the idle parts of a pattern may move */
+};
+
+/* The unsent bytes above which the cursor of @sub waits in its log. */
+uint32_t send_room(const struct sub *sub)
+{
+    return session_out_room(sub->owner, sub->conflated ? CONFLATE_UNSENT_MAX : SEND_SOFT_MAX);
+}
+
+/* Without history, a message that waited would be lost. */
+bool send_window_admits(const struct sub *sub, const struct store_msg *m)
+{
+    return !sub->channel->history || flow_admits(sub->owner, m);
+}
+
+bool send_protocol_admits(struct sub *sub, const struct store_msg *m)
+{
+    const struct protocol *proto = sub->owner->proto;
+    if (proto->may_send == NULL || !sub->channel->history) return true;
+    struct sub *whole = parts_whole_of(sub);
+    whole->paused = whole->paused || !proto->may_send(whole, m);
+    return !whole->paused;
+}
+
+bool sub_has_room(struct sub *sub, const struct store_msg *m)
+{
+    return sub->owner->out_bytes < send_room(sub) && send_protocol_admits(sub, m) &&
+           send_window_admits(sub, m);
+}
+
+void sub_wake(struct sub *sub)
+{
+    if (sub->paused) hub_lag(sub->owner);
+    sub->paused = false;
+}
+
+/* An edge's cache does not see a log move past other channels. */
+static bool can_advance(const struct sub *sub)
+{
+    const struct log_source *source = sub->channel->log.source;
+    return source->standalone || source == &sub->owner->hub->sources.trees.log;
+}
+
+static void advance_cursor(struct sub *sub)
+{
+    if (sub->behind || !can_advance(sub)) return;
+    struct log_query q = sub_query(sub);
+    struct log_span span;
+    bool held = hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span) == LOG_HELD;
+    if (held && span.next > sub->seq) sub_skip_to(sub, sub->epoch, span.next);
+    if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch && span.pos.seq > sub->seq)
+        sub_skip_to(sub, sub->epoch, span.pos.seq);
+}
+
+static void advance_parts(struct parts *p)
+{
+    p->advanced_ms = p->whole->owner->hub->now_ms;
+    for (uint32_t i = 0; i < p->count; i++)
+        advance_cursor(p->at[i]);
+}
+
+bool sub_advance_idle(struct session *s)
+{
+    bool any = false;
+    for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
+        if (!can_advance(sub) || !sub->numbered || !sub->started) continue;
+        any = true;
+        if (sub->extra->parts != NULL)
+            advance_parts(sub->extra->parts);
+        else
+            advance_cursor(sub);
+    }
+    return any;
+}
+
+static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint64_t epoch,
+                               const struct hub_encoding *by)
+{
+    struct hub *h = sub->owner->hub;
+    const struct large_key key = {m, by, epoch, sub->numbered && m->seq != 0};
+    struct dun_blob *blob = large_is(m) ? large_find(&h->large, &key) : NULL;
+    struct dun_buf b = {0};
+    if (blob != NULL) return blob;
+    dun_blob_begin(&b, m->channel_len + store_msg_payload_bytes(m) + SEND_AROUND);
+    by->message(by, m, sub->channel->last, epoch, key.numbered, &b);
+    blob = dun_blob_take(&b);
+    h->encoded++;
+    if (large_is(m)) large_keep(&h->large, &key, blob);
+    return blob;
+}
+
+/* The bytes hold the position after @m. In it, a partition without matches must not stay far behind, or
+ * the next peer would have to read all that from Kafka. */
+static void encode_for_parts(struct sub *sub, const struct store_msg *m,
+                             const struct hub_encoding *by, struct dun_blob **blob)
+{
+    struct parts *p = sub->extra->parts;
+    if (sub->owner->hub->now_ms - p->advanced_ms >= PARTS_ADVANCE_MS) advance_parts(p);
+    if (m->seq != 0) sub->seq = m->seq;
+    parts_encode(p, m, by, blob);
+}
+
+void send_bytes(struct session *s, struct dun_blob *blob)
+{
+    uint32_t strides = s->out_recent / SESSION_STRIDE;
+    session_out_share(s, blob);
+    if (s->out_recent / SESSION_STRIDE != strides && s->proto->stride != NULL) s->proto->stride(s);
+}
+
+/* @epoch: of the log where it holds @m. After a loss the log continues in a new epoch, and the
+ * remaining messages of the old one belong to both: a client that reads them now resumes with the
+ * new epoch.
+ * false: the encoding cannot carry @m, so the caller must close the session (HUB_CLOSE_UNSUITED)
+ * when it no longer needs @sub, which that frees. */
+bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
+                  const struct hub_encoding *by, struct dun_blob **blob)
+{
+    struct session *s = sub->owner;
+    if (sub->extra->parts != NULL) encode_for_parts(sub, m, by, blob);
+    if (*blob == NULL) *blob = encode(sub, m, epoch, by);
+    if ((*blob)->len == 0) return false;
+    if (m->seq != 0) sub->seq = m->seq;
+    sub->epoch = epoch;
+    sub->based = m->seq != 0;
+    if (by->precede != NULL) by->precede(s, parts_whole_of(sub));
+    send_bytes(s, *blob);
+    counter_add(&s->hub->counters, COUNTER_DELIVERED, 1);
+    return true;
+}
+
+uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob)
+{
+    bool sent = send_encoded(sub, m, epoch, sub_encoding(sub), blob);
+    sub->had_turn = sub->conflated;
+    flow_sent(sub->owner, (*blob)->len);
+    return sent ? 1 + (uint32_t)(m->data.len / HUB_PUMP_UNIT) : 0;
+}
+
+const struct hub_encoding *sub_encoding(const struct sub *sub)
+{
+    return sub->extra->encoding != NULL ? sub->extra->encoding : sub->owner->encoding;
+}
+
+/* Returns true if @m passes the filter of @sub. @about keeps the parsed tags for other subscribers. */
+bool send_passes_filter(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about)
+{
+    if (sub->extra->filter == NULL) return true;
+    if (!about->has_tags) filter_tags_init(&about->tags, shown_tags(m, &about->tags_text));
+    about->has_tags = true;
+    return filter_passes(dun_blob_slice(sub->extra->filter), &about->tags);
+}
+
+bool sub_wants(const struct sub *sub, const struct store_msg *m)
+{
+    struct hub_encoded about = {0};
+    bool wants = send_passes_filter(sub, m, &about);
+    hub_encoded_deinit(&about);
+    return wants;
+}
+
+struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered)
+{
+    size_t i = 0;
+    for (;; i++) {
+        if (e->at[i].by == by && e->at[i].numbered == numbered) return &e->at[i].blob;
+        if (e->at[i].by == NULL || i == HUB_ENCODED_MAX - 1) break;
+    }
+    dun_blob_unref(e->at[i].blob);
+    e->at[i].by = by;
+    e->at[i].numbered = numbered;
+    e->at[i].blob = NULL;
+    return &e->at[i].blob;
+}
+
+void hub_encoded_deinit(struct hub_encoded *e)
+{
+    for (size_t i = 0; i < HUB_ENCODED_MAX; i++)
+        dun_blob_unref(e->at[i].blob);
+    if (!e->has_tags) return;
+    filter_tags_deinit(&e->tags);
+    dun_buf_deinit(&e->tags_text);
+}
+
+void send_too_slow(struct session *s)
+{
+    if (s->phase != SESSION_OPEN) return;
+    counter_add(&s->hub->counters, COUNTER_SHED, 1);
+    session_close(s, HUB_CLOSE_SLOW);
+}
+
+void sub_interrupt(struct sub *sub, enum hub_gap reason)
+{
+    struct session *s = sub->owner;
+    if (s->phase != SESSION_OPEN) return;
+    counter_add(&s->hub->counters, COUNTER_LOST + reason, 1);
+    if (s->proto->restart != NULL)
+        s->proto->restart(s, parts_whole_of(sub));
+    else
+        session_close(s, HUB_CLOSE_MISSED);
+}
