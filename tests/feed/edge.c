@@ -329,7 +329,7 @@ static void stop_edge(struct edge *e)
 {
     DUN_LIST_EACH_SAFE (s, &e->submits, struct submit, node)
         end_submit(e, s, DUN_E_TIMEOUT);
-    DUN_ASSERT(e->fx.hub.backfills.count == 0 && e->fx.hub.backfills.bytes == 0);
+    DUN_ASSERT(e->fx.hub.pages.backfills.pagers == 0 && e->fx.hub.pages.backfills.bytes == 0);
     fake_host_deinit(&e->core);
     fx_deinit(&e->fx);
 }

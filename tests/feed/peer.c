@@ -488,7 +488,7 @@ void peer_destroy(struct peer *p)
     take_inbox(p);
     DUN_LIST_EACH_SAFE (it, &p->core_inbox, struct item, node)
         item_free(it);
-    DUN_ASSERT(p->fx.hub.backfills.count == 0 && p->fx.hub.backfills.bytes == 0);
+    DUN_ASSERT(p->fx.hub.pages.backfills.pagers == 0 && p->fx.hub.pages.backfills.bytes == 0);
     for (uint32_t i = 0; i < PARTITIONS * OPEN_MAX; i++)
         DUN_ASSERT(p->partitions[i / OPEN_MAX].parts[i % OPEN_MAX].readers == 0);
     store_runs_clear(&p->runs);

@@ -6,6 +6,7 @@
 #include "tests/unit/transport/hub_fake.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/backfill.h"
+#include "transport/hub/log/pages.h"
 
 struct mail {
     struct dun_slist_node link;
@@ -39,10 +40,10 @@ static uint32_t choose(struct model *m, uint32_t a, uint32_t b, uint32_t c)
 /* Counts for many other clients, so that pages are short and batches are emptied. */
 static void add_crowd(struct hub *h)
 {
-    h->round_count += 1 << 12;
-    h->backfills.count += 1 << 13;
-    h->batches.bytes += BATCHES_BYTES_MAX - (16 << 10);
-    h->batches.collected_bytes += BATCHES_BYTES_MAX - (16 << 10);
+    h->pages.rounds.pagers += 1 << 12;
+    h->pages.backfills.pagers += 1 << 13;
+    h->pages.rounds.bytes += ROUND_BYTES_MAX - (16 << 10);
+    h->pages.collected_bytes += ROUND_BYTES_MAX - (16 << 10);
 }
 
 void worker_init(struct model *m, struct fx *f, struct hub_namespace *namespaces)
@@ -79,10 +80,11 @@ void worker_deinit(struct fx *f)
 {
     struct hub *h = &f->hub;
     struct hub crowd = {0};
-    if (h->round_count != 0) add_crowd(&crowd);
-    DUN_ASSERT(h->round_count == crowd.round_count && h->backfills.count == crowd.backfills.count);
-    DUN_ASSERT(h->batches.bytes == crowd.batches.bytes && h->backfills.bytes == 0);
-    DUN_ASSERT(h->batches.collected_bytes == crowd.batches.collected_bytes);
+    if (h->pages.rounds.pagers != 0) add_crowd(&crowd);
+    DUN_ASSERT(h->pages.rounds.pagers == crowd.pages.rounds.pagers &&
+               h->pages.backfills.pagers == crowd.pages.backfills.pagers);
+    DUN_ASSERT(h->pages.rounds.bytes == crowd.pages.rounds.bytes && h->pages.backfills.bytes == 0);
+    DUN_ASSERT(h->pages.collected_bytes == crowd.pages.collected_bytes);
     fx_deinit(f);
 }
 

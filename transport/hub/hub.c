@@ -5,9 +5,7 @@
 #include "base/assert.h"
 #include "transport/hub/bus/relay.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/cursor.h"
-#include "transport/hub/cursor/round.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish/broadcast.h"
@@ -24,6 +22,7 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .clients.max = UINT32_MAX,
                       .inline_left = HUB_PUMP_BUDGET};
     hub_log_init(h, ops->feeds);
+    pages_init(h);
     bus_listen(h, BUS_RELAY, relay_heard);
     dun_prng_seed(&h->prng, prng_seed);
     for (size_t i = 0; i < sizeof h->hash_key; i += sizeof(uint64_t)) {
@@ -87,9 +86,7 @@ void hub_tick(struct hub *h)
     feed_source_tick(&h->sources.feed, h->now_ms);
     (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
     wait_tick(h);
-    for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
-        hub_lag(b->sub->owner);
-    round_tick(h);
+    pages_tick(h);
     pattern_logs_trim(h->sources.trees.patterns, h->now_ms);
     tick_flows(h);
     session_tick(h);

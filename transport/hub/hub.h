@@ -28,7 +28,6 @@
 #include "transport/hub/bus/bus.h"
 #include "transport/hub/conn/backend.h"
 #include "transport/hub/conn/large.h"
-#include "transport/hub/cursor/batch.h"
 #include "transport/hub/cursor/coalesce.h"
 #include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/holds.h"
@@ -150,11 +149,17 @@ struct hub_sources {
     uint64_t generations[DUN_GROUPS_MAX];
 };
 
-/* See backfill.h. */
-struct hub_backfills {
-    struct dun_list holders; /* those that hold messages, the one filled longest ago first */
-    struct dun_list retries; /* those that ask again at the next tick */
-    size_t bytes, count;
+struct pages_budget {
+    struct dun_list holders; /* the pages that hold messages, those filled longest ago first */
+    size_t bytes, bytes_max;
+    uint32_t pagers;
+};
+
+/* See log/pages.h. */
+struct hub_pages {
+    struct pages_budget backfills, rounds;
+    struct dun_list retries; /* the pagers that ask again at the next tick */
+    size_t collected_bytes;
 };
 
 /* The bytes that were last made for a pattern over a feed, and their position; see parts.c. */
@@ -293,10 +298,7 @@ struct hub {
     /* ---- log/ ---- */
     struct hub_sources sources;
     struct hub_waits waits;
-    struct hub_backfills backfills;
-    struct batches batches;
-    struct dun_list round_retries; /* see round.h */
-    uint32_t round_count;
+    struct hub_pages pages;
 
     /* ---- bus/ ---- */
     struct bus bus;

@@ -10,97 +10,16 @@
 enum { TAIL_MAX = 1024 /* messages taken from the log with a request */ };
 
 /* A step and the messages held behind it each get this much, so all backfills fit. */
-static size_t step_bytes(const struct hub *h)
+static uint32_t step_bytes(const struct backfill *b)
 {
-    size_t share = BACKFILL_BYTES_MAX / 2 / h->backfills.count;
-    if (share < BACKFILL_STEP_MIN) return BACKFILL_STEP_MIN;
-    return share < BACKFILL_STEP_MAX ? share : BACKFILL_STEP_MAX;
+    return pager_share(&b->pager, 2, BACKFILL_STEP_MIN, BACKFILL_STEP_MAX);
 }
 
-static void reserve(struct backfill *b, uint32_t more)
+static void append(struct pages *p, struct store_msg *m)
 {
-    size_t each = sizeof(struct store_msg *);
-    if (b->count + more <= b->cap) return;
-    if (b->at > 0) memmove(b->msgs, b->msgs + b->at, (b->count - b->at) * each);
-    b->count -= b->at;
-    b->at = 0;
-    b->cap = 2 * b->count + more;
-    b->msgs = dun_realloc(b->msgs, b->cap * each);
-}
-
-static struct store_msg *hold(struct hub *h, struct backfill *b, struct store_msg *m)
-{
-    b->bytes += store_msg_cost(m);
-    h->backfills.bytes += store_msg_cost(m);
-    if (!dun_list_linked(&b->in_holders)) dun_list_append(&h->backfills.holders, &b->in_holders);
-    return store_msg_ref(m);
-}
-
-static void append(struct hub *h, struct backfill *b, struct store_msg *m)
-{
-    reserve(b, 1);
-    b->msgs[b->count++] = hold(h, b, m);
-    b->to = m->seq;
-}
-
-static void prepend(struct hub *h, struct backfill *b, struct store_msg *const *msgs,
-                    uint32_t count)
-{
-    if (count == 0) return;
-    reserve(b, count);
-    struct store_msg **first = b->msgs + b->at;
-    memmove(first + count, first, (b->count - b->at) * sizeof(struct store_msg *));
-    for (uint32_t i = 0; i < count; i++)
-        first[i] = hold(h, b, msgs[i]);
-    b->count += count;
-}
-
-static void release(struct hub *h, struct backfill *b, struct store_msg *m)
-{
-    b->bytes -= store_msg_cost(m);
-    h->backfills.bytes -= store_msg_cost(m);
-    store_msg_unref(m);
-}
-
-void backfill_pop(struct hub *h, struct backfill *b)
-{
-    DUN_ASSERT(b->at < b->count);
-    release(h, b, b->msgs[b->at++]);
-    if (b->at == b->count) dun_list_remove(&b->in_holders);
-}
-
-static void clear(struct hub *h, struct backfill *b)
-{
-    while (b->at < b->count)
-        backfill_pop(h, b);
-    dun_free(b->msgs);
-    b->msgs = NULL;
-    b->at = b->count = b->cap = 0;
-    b->from = b->to = 0;
-}
-
-static void make_room(struct hub *h)
-{
-    while (h->backfills.bytes > BACKFILL_BYTES_MAX)
-        clear(h, DUN_ITEM(dun_list_first(&h->backfills.holders), struct backfill, in_holders));
-}
-
-struct backfill *backfill_create(struct hub *h, struct sub *sub)
-{
-    struct backfill *b = dun_calloc(1, sizeof *b);
-    b->sub = sub;
-    b->reason = HUB_GAP_EXPIRED;
-    h->backfills.count++;
-    return b;
-}
-
-void backfill_destroy(struct hub *h, struct backfill *b)
-{
-    clear(h, b);
-    wait_leave(&b->waiter);
-    dun_list_remove(&b->in_retries);
-    h->backfills.count--;
-    dun_free(b);
+    DUN_ASSERT(m->seq > p->to);
+    pages_append(p, m);
+    p->to = m->seq;
 }
 
 /* Sets b->last to where the log begins, and holds its messages. A live channel drops its oldest
@@ -109,6 +28,7 @@ void backfill_destroy(struct hub *h, struct backfill *b)
 static bool hold_log(struct hub *h, struct backfill *b, const struct hub_channel *c)
 {
     struct store_msg *msgs[TAIL_MAX];
+    struct pages *p = b->pager.pages;
     const struct log_source *source = c->log.source;
     struct log_query q = hub_log_query(&c->log, hub_channel_name(c));
     struct log_span span;
@@ -122,64 +42,25 @@ static bool hold_log(struct hub *h, struct backfill *b, const struct hub_channel
     uint32_t count = unchanged ? source->ops->read(source, &q, &tail, msgs) : 0;
     h->ops.log_unlock(h->ops.ctx, q.group);
     if (!unchanged) return false;
-    b->from = b->to = b->last;
-    for (uint32_t i = 0; i < count && b->bytes + store_msg_cost(msgs[i]) <= step_bytes(h); i++)
-        append(h, b, msgs[i]);
+    p->from = p->to = b->last;
+    for (uint32_t i = 0; i < count && p->bytes + store_msg_cost(msgs[i]) <= step_bytes(b); i++)
+        append(p, msgs[i]);
     for (uint32_t i = 0; i < count; i++)
         store_msg_unref(msgs[i]);
     return true;
 }
 
-static void fail(struct hub *h, struct backfill *b)
+static void fail(struct backfill *b)
 {
-    clear(h, b);
+    pages_empty(b->pager.pages);
     if (DUN_MUTATE(MUTATION_BUSY_IS_LOST)) b->gone = b->last;
-    dun_list_append(&h->backfills.retries, &b->in_retries);
+    pager_retry_later(&b->pager);
 }
 
-struct kept {
-    struct dun_map_node node;
-    const struct store_msg *msg;
-};
-
-/* A conflated pattern skips within each step; a channel skips as it sends (sub.c). */
+/* A conflated pattern skips within each step; a channel skips as it sends (catch_up.c). */
 static bool conflates(const struct backfill *b)
 {
     return b->sub->conflated && b->sub->channel->is_part;
-}
-
-static bool is_of_channel(const struct dun_map_node *node, const void *channel)
-{
-    const struct kept *k = DUN_CONTAINER(node, const struct kept, node);
-    return dun_slice_eq(store_msg_origin(k->msg), *(const struct dun_slice *)channel);
-}
-
-/* Keeps only the newest message of each channel. None gives way to one after a hole, because the cursor
- * stops at the hole, and its client must have a position right before it. */
-static void conflate_held(struct hub *h, struct backfill *b)
-{
-    struct kept *all = dun_calloc(b->count - b->at + 1, sizeof *all), *next = all;
-    struct dun_map newest = {0};
-    uint32_t first = b->count;
-    for (uint32_t i = b->count; i-- > b->at;) {
-        struct store_msg *m = b->msgs[i];
-        struct dun_slice channel = store_msg_origin(m);
-        uint64_t hash = hub_hash(h, channel);
-        if (log_is_hole(m)) {
-            dun_map_deinit(&newest);
-        } else if (dun_map_find(&newest, hash, is_of_channel, &channel) != NULL) {
-            release(h, b, m);
-            continue;
-        } else {
-            next->msg = m;
-            dun_map_insert(&newest, &next++->node, hash);
-        }
-        b->msgs[--first] = m;
-    }
-    if (first != b->at) counter_add(&h->counters, COUNTER_CONFLATED, 1);
-    b->at = first;
-    dun_map_deinit(&newest);
-    dun_free(all);
 }
 
 /* Returns false if @page is of no use. After another epoch or a move, the cursor then finds that in
@@ -199,58 +80,58 @@ static bool take_page(struct hub *h, struct backfill *b, const struct log_page *
     bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= reached);
     if (!within || reached <= b->after || reached > b->last) return false;
     if (DUN_MUTATE(MUTATION_STEP_IS_ALL)) reached = b->last;
-    make_room(h);
-    if (reached != b->from) { /* the page does not adjoin what is held */
-        clear(h, b);
-        b->to = reached;
+    struct pages *p = b->pager.pages;
+    pages_make_room(p->budget);
+    if (reached != p->from) { /* the page does not adjoin what is held */
+        pages_empty(p);
+        p->to = reached;
     }
-    b->from = b->after;
-    prepend(h, b, page->msgs, page->count);
-    if (conflates(b)) conflate_held(h, b);
+    p->from = b->after;
+    pages_prepend(p, page->msgs, page->count);
+    if (conflates(b)) pages_keep_newest(h, p);
     return true;
 }
 
 static void on_page(struct waiter *w, bool ok, const struct log_page *page)
 {
-    struct backfill *b = DUN_CONTAINER(w, struct backfill, waiter);
-    struct waiter *subscribe = b->sub->extra->parked;
-    if (!ok || !take_page(w->hub, b, page)) fail(w->hub, b);
-    if (subscribe != NULL)
-        subscribe->done(subscribe, true, NULL);
-    else
-        hub_lag(b->sub->owner);
+    struct backfill *b = DUN_CONTAINER(w, struct backfill, pager.waiter);
+    if (!ok || !take_page(w->hub, b, page)) fail(b);
+    sub_paged(b->sub);
 }
 
-bool backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
-                  uint64_t after)
+bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
 {
-    DUN_ASSERT(!backfill_waits(b));
-    clear(h, b);
-    make_room(h);
-    b->waiter.done = on_page;
+    struct hub *h = sub->owner->hub;
+    if (sub->extra->pager == NULL) {
+        sub_extra(sub)->pager =
+            pager_create(sub->owner, &h->pages.backfills, sizeof(struct backfill));
+        sub->extra->pager->pages = pages_create(&h->pages.backfills);
+        sub->extra->pager->waiter.done = on_page;
+    }
+    struct backfill *b = backfill_of(sub);
+    DUN_ASSERT(b != NULL);
+    pages_empty(b->pager.pages);
+    pages_make_room(b->pager.budget);
+    b->sub = sub;
     b->epoch = epoch;
     b->after = after;
-    bool held = hold_log(h, b, c);
+    b->reason = HUB_GAP_EXPIRED;
+    bool held = hold_log(h, b, sub->channel);
     struct log_range step = {.epoch = epoch,
                              .after = after,
                              .last = b->last,
                              .count_max = EDGE_PAGE_COUNT_MAX,
-                             .bytes_max = (uint32_t)step_bytes(h),
+                             .bytes_max = step_bytes(b),
                              .from_source = true};
-    if (held && hub_log_fetch(h, NULL, &b->waiter, &c->log, hub_channel_name(c), &step) == DUN_OK)
-        return true;
-    fail(h, b);
+    if (held && pager_fetch(&b->pager, sub->channel, &step)) return true;
+    fail(b);
     return false;
 }
 
-void backfill_offer(struct hub *h, struct backfill *b, struct store_msg *m)
+void backfill_offer(struct backfill *b, struct store_msg *m)
 {
-    bool follows = m->prev_seq <= b->to || DUN_MUTATE(MUTATION_TAIL_SKIPS);
-    if (b->to == 0 || conflates(b) || m->epoch != b->epoch || !follows || m->seq <= b->to) return;
-    if (b->bytes < 2 * step_bytes(h) && h->backfills.bytes < BACKFILL_BYTES_MAX) append(h, b, m);
-}
-
-struct backfill *backfill_next_retry(struct hub *h)
-{
-    return DUN_ITEM(dun_list_pop(&h->backfills.retries), struct backfill, in_retries);
+    struct pages *p = b->pager.pages;
+    bool follows = m->prev_seq <= p->to || DUN_MUTATE(MUTATION_TAIL_SKIPS);
+    if (p->to == 0 || conflates(b) || m->epoch != b->epoch || !follows || m->seq <= p->to) return;
+    if (p->bytes < 2 * step_bytes(b) && p->budget->bytes < p->budget->bytes_max) append(p, m);
 }

@@ -21,7 +21,7 @@ static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 static void lose(struct sub *sub, struct sub_gap gap)
 {
     bool new_epoch = gap.reason == HUB_GAP_EPOCH_CHANGED;
-    sub_end_backfill(sub);
+    sub_drop_pager(sub);
     if (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part) {
         /* Its next subscribe tells the gap, and gives it the values. */
         sub_interrupt(sub, gap.reason);
@@ -66,29 +66,29 @@ static uint32_t catch_up_by(struct sub *sub, struct store_msg *m, uint64_t epoch
 }
 
 /* With conflation or in cache mode, a later message makes up for this one. */
-static bool is_superseded(const struct sub *sub, const struct backfill *b)
+static bool is_superseded(const struct sub *sub, const struct pages *p)
 {
-    return sub->channel->log.source->fed && sub_needs_only_newest(sub) && b->at + 1 < b->count &&
-           !log_is_hole(b->msgs[b->at + 1]);
+    return sub->channel->log.source->fed && sub_needs_only_newest(sub) && p->at + 1 < p->count &&
+           !log_is_hole(p->msgs[p->at + 1]);
 }
 
 /* Sends what the backfill holds. Returns the work done. This may end the subscription. */
 static uint32_t send_backfill(struct sub *sub, uint32_t max)
 {
     struct session *s = sub->owner;
-    struct backfill *b = sub->extra->backfill;
+    struct pages *p = sub->extra->pager->pages;
     uint32_t spent = 1;
-    while (b->at < b->count && spent <= max && sub_has_room(sub, b->msgs[b->at])) {
-        struct store_msg *m = b->msgs[b->at];
+    while (p->at < p->count && spent <= max && sub_has_room(sub, p->msgs[p->at])) {
+        struct store_msg *m = p->msgs[p->at];
         if (log_is_hole(m)) {
             store_msg_ref(m);
-            backfill_pop(s->hub, b);
+            pages_pop(p);
             step_over(sub, m);
             store_msg_unref(m);
             return spent;
         }
         uint32_t more = 1;
-        if (is_superseded(sub, b))
+        if (is_superseded(sub, p))
             sub_skip_to(sub, sub->epoch, m->seq);
         else
             more = catch_up_by(sub, m, sub->epoch);
@@ -97,25 +97,23 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
             return spent;
         }
         spent += more;
-        backfill_pop(s->hub, b);
+        pages_pop(p);
     }
-    if (b->at < b->count) return spent;
-    if (sub->seq < b->to) sub_skip_to(sub, sub->epoch, b->to);
-    sub_end_backfill(sub);
+    if (p->at < p->count) return spent;
+    if (sub->seq < p->to) sub_skip_to(sub, sub->epoch, p->to);
+    sub_drop_pager(sub);
     return spent;
 }
 
 /* The next message is not in the log, but the source may have it. Returns as send_backfill(). */
 static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
 {
-    struct hub *h = sub->owner->hub;
-    if (sub->extra->backfill == NULL) sub_extra(sub)->backfill = backfill_create(h, sub);
-    struct backfill *b = sub->extra->backfill;
-    if (backfill_covers(b, sub->seq)) return send_backfill(sub, max);
-    if (b->gone > sub->seq)
+    const struct backfill *b = backfill_of(sub);
+    if (b != NULL && backfill_covers(b, sub->seq)) return send_backfill(sub, max);
+    if (b != NULL && b->gone > sub->seq)
         lose(sub, (struct sub_gap){b->reason, sub->seq + 1, b->gone, sub->epoch});
     else
-        (void)backfill_ask(h, b, sub->channel, sub->epoch, sub->seq); /* or at the next tick */
+        (void)backfill_ask(sub, sub->epoch, sub->seq); /* or at the next tick */
     return 1;
 }
 
@@ -124,7 +122,7 @@ static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
 static void follow_move(struct sub *sub, const struct log_span *span)
 {
     struct session *s = sub->owner;
-    sub_end_backfill(sub);
+    sub_drop_pager(sub);
     if (sub->recoverable && s->proto->restart != NULL) {
         s->proto->restart(s, parts_whole_of(sub));
         return;
@@ -184,12 +182,12 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     h->ops.log_unlock(h->ops.ctx, q.group);
     if (q.seq > sub->seq) counter_add(&h->counters, COUNTER_CONFLATED, 1);
     if (verdict != LOG_MOVED && span.next > sub->seq) {
-        sub_end_backfill(sub);
+        sub_drop_pager(sub);
         sub_skip_to(sub, sub->epoch, span.next);
     }
     if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
     switch (verdict) {
-    case LOG_HELD: sub_end_backfill(sub); return send_logged(sub, &span.pos, msgs, count);
+    case LOG_HELD: sub_drop_pager(sub); return send_logged(sub, &span.pos, msgs, count);
     case LOG_FETCH_FIRST: return catch_up_from_source(sub, max);
     case LOG_MOVED: follow_move(sub, &span); return 1;
     case LOG_GAP: lose(sub, gap_before_newest(sub, &span)); return 1;

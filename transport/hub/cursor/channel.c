@@ -318,7 +318,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     release_charge(h, c);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
     coalesce_forget(&h->coalesce, c);
-    batch_unref(h, collector_finish(h, conflate_collector(&h->conflation, c)));
+    pages_unref(collector_finish(h, conflate_collector(&h->conflation, c)));
     conflate_forget(&h->conflation, c);
     drop_last(h, c);
     dun_free(c);

@@ -3,18 +3,17 @@
 #define DUN_TRANSPORT_HUB_CURSOR_CURSOR_H
 
 #include "transport/hub/cursor/sub.h"
+#include "transport/hub/log/pages.h"
 
-struct backfill;
 struct parts;
-struct round;
 
 /* The state that a plain subscription does not need. It is allocated while any of it is set. */
 struct sub_extra {
     uint64_t expires_s;                  /* wall clock; 0 = never */
     const struct hub_encoding *encoding; /* of its messages; NULL: that of the session */
     struct waiter *parked;               /* sub_start() has not answered yet */
-    struct backfill *backfill;           /* what the cursor gets before it goes on in the log */
-    struct round *round;                 /* likewise, in a tree; see round.h */
+    struct pager
+        *pager; /* a backfill or a round, which the cursor sends before it goes on in the log */
     struct parts *parts;        /* of a pattern over a feed, in the whole and in each part */
     struct dun_blob *filter;    /* of messages, see filter.h; NULL: it gets all */
     struct dun_blob *chan_info; /* JSON of its token; NULL = none */
@@ -122,8 +121,9 @@ struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
 /* Gives @whole, whose struct parts has room, a cursor in the log @name. Fails as sub_create(). */
 bool sub_add_part(struct sub *whole, struct dun_slice name);
 void sub_unpark(struct sub *sub); /* frees sub->extra->parked, if it is set */
-void sub_end_backfill(struct sub *sub);
-void sub_end_round(struct sub *sub);
+void sub_drop_pager(struct sub *sub);
+/* Its pager has got a page, or has failed. Lets its subscribe or its cursor go on, which may end it. */
+void sub_paged(struct sub *sub);
 void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none of it is set */
 struct log_query sub_query(const struct sub *sub); /* with the position of the cursor */
 /* Moves the cursor to @seq in @epoch, past messages that the client does not get. */

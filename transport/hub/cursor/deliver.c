@@ -6,7 +6,6 @@
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/round.h"
-#include "transport/hub/cursor/round_state.h"
 #include "transport/hub/cursor/send.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
@@ -64,7 +63,7 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
     const struct session *s = sub->owner;
     const struct sub_extra *x = sub->extra;
     const struct hub_encoding *by = sub_encoding(sub);
-    if (x->parked != NULL || x->backfill != NULL || x->filter != NULL || x->parts != NULL ||
+    if (x->parked != NULL || x->pager != NULL || x->filter != NULL || x->parts != NULL ||
         sub->conflated || s->proto->may_send != NULL)
         return false;
     if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
@@ -154,8 +153,8 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
         offer_unlogged(sub, m, encoded);
         return;
     }
-    if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
-    if (sub->extra->round != NULL) sub->extra->round->news = true;
+    if (backfill_of(sub) != NULL) backfill_offer(backfill_of(sub), m);
+    if (sub->extra->pager != NULL) sub->extra->pager->news = true;
     /* A client that gets no gaps knows of no epochs, so only the seqs have to adjoin. No log keeps @m
      * for a plain cursor, so that takes it even if it has yet to compare with the log. */
     bool follows =
@@ -323,10 +322,10 @@ static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_a
 uint64_t hub_conflate(struct hub *h)
 {
     for (struct hub_channel *c; (c = conflate_next_due(&h->conflation, h->now_us)) != NULL;) {
-        struct batch *b = collector_finish(h, conflate_collector(&h->conflation, c));
+        struct pages *b = collector_finish(h, conflate_collector(&h->conflation, c));
         if (b != NULL) {
             round_offer_batch(c, b);
-            batch_unref(h, b);
+            pages_unref(b);
             continue;
         }
         struct log_query q = hub_log_query(&c->log, hub_channel_name(c));

@@ -2,7 +2,6 @@
  * the cursors of a session. The declarations are in hub.h. */
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round.h"
 
@@ -10,8 +9,8 @@ enum { WALK_BUDGET = 2048 /* the work of walks through trees in one call of hub_
 
 static bool is_ready(const struct sub *sub)
 {
-    return sub->behind && !sub->channel->opening && !backfill_waits(sub->extra->backfill) &&
-           !round_waits(sub) && !(sub->channel->history && flow_holds(sub->owner));
+    return sub->behind && !sub->channel->opening && !pager_waits(sub->extra->pager) &&
+           !(sub->channel->history && flow_holds(sub->owner));
 }
 
 /* Returns the cursor by which @sub can catch up now, or NULL. The parts of a pattern take turns. */
@@ -19,7 +18,7 @@ static struct sub *ready_cursor(struct sub *sub, uint32_t *turn)
 {
     const struct parts *p = sub->extra->parts;
     if (sub->paused) return NULL;
-    if (!sub->channel->has_parts || sub->extra->round != NULL) return is_ready(sub) ? sub : NULL;
+    if (!sub->channel->has_parts || sub->extra->pager != NULL) return is_ready(sub) ? sub : NULL;
     for (uint32_t i = 0; sub->started && i < p->count; i++) {
         *turn = (p->turn + i) % p->count;
         if (is_ready(p->at[*turn])) return p->at[*turn];

@@ -15,10 +15,10 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/log/log.h"
+#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/resume_reply.h"
+#include "transport/hub/log/log.h"
 enum {
     /* In a channel with at least this many subscribers, pages begin at a multiple of PAGE_ALIGN.
      * Then clients that reconnect together ask for the same page. */
@@ -89,7 +89,7 @@ static bool needs_page(const struct attempt *a)
     if (a->span.loss == LOG_NO_LOSS) return true;
     if (in_cache_mode(sub)) return false;
     return a->span.loss != LOG_TRIMMED ||
-           (a->span.pos.partial && sub->recoverable && sub->extra->backfill == NULL);
+           (a->span.pos.partial && sub->recoverable && backfill_of(sub) == NULL);
 }
 
 static enum step reply_newest_only(struct attempt *a)
@@ -203,7 +203,8 @@ static bool needs_backfill(const struct attempt *a)
  * gap. Returns false if that step has failed, or was for another position. */
 static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
 {
-    struct backfill *b = sub->extra->backfill;
+    const struct backfill *b = backfill_of(sub);
+    struct pages *p = b->pager.pages;
     uint64_t seq = st->gap.from - 1;
     if (b->epoch != st->epoch || b->after != seq) return false;
     if (b->gone > seq) {
@@ -216,10 +217,10 @@ static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
     st->recovered = true;
     st->from = seq;
     uint32_t skipped =
-        b->count == 0 ? 0 : reply_skip_first(sub, b->msgs + b->at, b->count - b->at, st);
+        p->count == 0 ? 0 : reply_skip_first(sub, p->msgs + p->at, p->count - p->at, st);
     while (skipped-- > 0)
-        backfill_pop(sub->owner->hub, b);
-    if (st->recovered && b->at == b->count) st->from = b->to;
+        pages_pop(p);
+    if (st->recovered && p->at == p->count) st->from = p->to;
     return true;
 }
 
@@ -241,14 +242,14 @@ static enum step place_cursor(struct attempt *a, const struct log_page *opened)
     h->inline_left -= st->count;
     st->epoch = a->span.pos.epoch;
     if (!needs_backfill(a))
-        sub_end_backfill(sub);
-    else if (sub->extra->backfill == NULL)
+        sub_drop_pager(sub);
+    else if (backfill_of(sub) == NULL)
         return STEP_BACKFILL;
     else if (!resume_in_backfill(sub, st))
         return STEP_RETRY;
     sub->epoch = st->epoch;
     sub->seq = st->count > 0 ? st->msgs[st->count - 1]->seq : st->from;
-    sub->behind = sub->seq < a->span.pos.seq || sub->extra->backfill != NULL;
+    sub->behind = sub->seq < a->span.pos.seq || backfill_of(sub) != NULL;
     if (a->sb->recover && (sub->behind || bytes > 0)) flow_begin(sub->owner, bytes);
     if (sub->behind) hub_lag(sub->owner);
     return STEP_REPLY;
@@ -295,8 +296,7 @@ static dun_err wait_for_step(const struct attempt *a, enum step step)
         return e != DUN_OK && e != DUN_E_UNREADY && hub_log_is_late(s->hub, &c->log) ? DUN_E_IO : e;
     }
     if (step == STEP_BACKFILL) {
-        struct backfill *b = sub_extra(sub)->backfill = backfill_create(s->hub, sub);
-        return backfill_ask(s->hub, b, c, a->st.gap.epoch, a->st.gap.from - 1) ? DUN_OK : DUN_E_IO;
+        return backfill_ask(sub, a->st.gap.epoch, a->st.gap.from - 1) ? DUN_OK : DUN_E_IO;
     }
     if (a->query.page != NULL) return DUN_E_IO;
     if (step == STEP_OPEN) {
@@ -330,7 +330,7 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
          * delayed for the protocol. So clear that field, unless there was an earlier wait. */
         if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
     }
-    if (a.st.err != DUN_OK) sub_end_backfill(sub);
+    if (a.st.err != DUN_OK) sub_drop_pager(sub);
     /* Without a majority, this peer can still serve feeds. If the client subscribes to any, fail
      * only this subscribe: any error but DUN_E_IO would close the whole connection. */
     if (a.st.err != DUN_OK && sub_is_beside_feeds(sub)) {

@@ -3,12 +3,12 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/log/log.h"
 #include "transport/hub/cursor/parts.h"
-#include "transport/hub/log/quota.h"
 #include "transport/hub/cursor/resume.h"
 #include "transport/hub/cursor/resume_reply.h"
 #include "transport/hub/cursor/round.h"
+#include "transport/hub/log/log.h"
+#include "transport/hub/log/quota.h"
 
 struct subscribe {
     struct waiter waiter;
@@ -65,7 +65,7 @@ static void after_values(struct waiter *w, bool ok, const struct log_page *page)
     (void)ok, (void)page;
     if (sb->whole->owner->phase != SESSION_OPEN) return; /* closing the session frees @sb */
     enum round_start start = round_start_of(sb->whole);
-    if (start != ROUND_HAS_VALUES) sub_end_round(sb->whole);
+    if (start != ROUND_HAS_VALUES) sub_drop_pager(sb->whole);
     if (start == ROUND_FAILED)
         fail(sb, DUN_E_IO, NULL);
     else
@@ -92,7 +92,7 @@ static void start_part(struct subscribe *sb, uint32_t i)
     if (r.recover) r.epoch = dun_slice_str(epoch);
     if (sb->resumes) r.seq = sb->position.seqs[i];
     part->started = false;
-    sub_end_backfill(part);
+    sub_drop_pager(part);
     resume_channel(part, &r);
 }
 

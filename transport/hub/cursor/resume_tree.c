@@ -6,13 +6,13 @@
 #include "base/assert.h"
 #include "store/pattern.h"
 #include "store/tree_rules.h"
-#include "transport/hub/cursor/backfill.h"
-#include "transport/hub/log/epoch.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/log/log.h"
-#include "transport/hub/log/quota.h"
+#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/resume_reply.h"
 #include "transport/hub/cursor/round.h"
+#include "transport/hub/log/epoch.h"
+#include "transport/hub/log/log.h"
+#include "transport/hub/log/quota.h"
 #include "transport/hub/log/wait.h"
 
 struct subscribe {
@@ -34,8 +34,7 @@ static void fail(struct subscribe *sb, dun_err e)
     /* The peer is fine, so the client keeps its connection and tries this channel again. */
     if (e != DUN_E_UNREADY || sub_is_beside_feeds(sub)) e = DUN_E_IO;
     if (sub_is_beside_feeds(sub)) sub->owner->unserved = true;
-    sub_end_backfill(sub);
-    sub_end_round(sub);
+    sub_drop_pager(sub);
     sub_reply(sub, sb->recover, &(struct sub_start){.err = e});
 }
 
@@ -49,7 +48,7 @@ static void begin_after(struct subscribe *sb, uint64_t seq)
     sub_skip_to(sub, sb->epoch, seq);
     /* The log may have got more while the subscribe waited. */
     sub_fall_behind(sub);
-    if (sub->extra->backfill != NULL || (sb->recover && seq < sb->head)) flow_begin(sub->owner, 0);
+    if (backfill_of(sub) != NULL || (sb->recover && seq < sb->head)) flow_begin(sub->owner, 0);
     sub_reply(sub, sb->recover, &st);
 }
 
@@ -70,7 +69,7 @@ static void after_values(struct subscribe *sb, const struct log_page *page)
         fail(sb, DUN_E_IO);
         return;
     }
-    if (start == ROUND_EMPTY) sub_end_round(sb->sub);
+    if (start == ROUND_EMPTY) sub_drop_pager(sb->sub);
     /* A pattern goes on right after its gap, with all that the tree still has. But that would be lost
      * too while the client reads the values. */
     bool keeps_rest =
@@ -84,7 +83,7 @@ static void after_values(struct subscribe *sb, const struct log_page *page)
 
 static void begin_values(struct subscribe *sb)
 {
-    sub_end_backfill(sb->sub);
+    sub_drop_pager(sb->sub);
     wait_then(sb, round_begin_values(sb->sub, sb->epoch, sb->head) ? DUN_OK : DUN_E_IO,
               after_values);
 }
@@ -107,7 +106,7 @@ static void go_on(struct subscribe *sb, bool missed)
         return;
     }
     if (sub->conflated) {
-        sub_end_backfill(sub);
+        sub_drop_pager(sub);
         round_set_floor(sub,
                         sb->floor); /* it may have left another peer in the middle of a round */
     }
@@ -116,12 +115,12 @@ static void go_on(struct subscribe *sb, bool missed)
 
 static void after_backfill(struct subscribe *sb, const struct log_page *page)
 {
-    const struct backfill *b = sb->sub->extra->backfill;
+    const struct backfill *b = backfill_of(sb->sub);
     (void)page;
     if (b->gone > sb->query.seq)
         tell_gap(sb, b->reason, sb->query.seq + 1, b->gone);
     else if (backfill_covers(b, sb->query.seq))
-        go_on(sb, b->at < b->count);
+        go_on(sb, b->pager.pages->at < b->pager.pages->count);
     else
         fail(sb, DUN_E_IO);
 }
@@ -152,9 +151,7 @@ static void begin_walk(struct subscribe *sb)
                   after_check);
         return;
     }
-    struct backfill *b = sub_extra(sub)->backfill = backfill_create(h, sub);
-    wait_then(sb, backfill_ask(h, b, c, sb->epoch, sb->query.seq) ? DUN_OK : DUN_E_IO,
-              after_backfill);
+    wait_then(sb, backfill_ask(sub, sb->epoch, sb->query.seq) ? DUN_OK : DUN_E_IO, after_backfill);
 }
 
 /* Returns the verdict on the client's position, and sets *@missed if the log has a message after it. */

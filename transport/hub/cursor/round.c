@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/parts.h"
-#include "transport/hub/cursor/round_state.h"
 #include "transport/hub/cursor/send.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/log/wait.h"
@@ -21,19 +20,42 @@ enum {
     READS_PER_UNIT = 8        /* of these, that take as long as sending one */
 };
 
-static struct round *round_of(struct sub *sub)
+struct round {
+    struct pager pager;
+    struct sub *sub;
+    enum log_round kind; /* LOG_NO_ROUND: the pages, if any, are a batch */
+    uint64_t epoch, after, top;
+    uint64_t floor; /* the highest seq that the client may have had */
+    uint32_t at;    /* the next message of the pages */
+    uint32_t part;  /* of a pattern over a feed, whose values come part by part */
+    bool more;      /* another page follows */
+    enum hub_gap loss;
+};
+
+/* NULL: @sub has none. */
+static struct round *round_of(const struct sub *sub)
 {
-    if (sub->extra->round != NULL) return sub->extra->round;
-    struct round *r = sub_extra(sub)->round = dun_calloc(1, sizeof *r);
+    struct pager *p = sub->extra->pager;
+    return p != NULL && p->budget == &sub->owner->hub->pages.rounds
+               ? DUN_CONTAINER(p, struct round, pager)
+               : NULL;
+}
+
+static struct round *get_round(struct sub *sub)
+{
+    if (sub->extra->pager == NULL)
+        sub_extra(sub)->pager =
+            pager_create(sub->owner, &sub->owner->hub->pages.rounds, sizeof(struct round));
+    struct round *r = round_of(sub);
+    DUN_ASSERT(r != NULL);
     r->sub = sub;
-    sub->owner->hub->round_count++;
     return r;
 }
 
-static void drop_batch(struct round *r)
+static void drop_pages(struct round *r)
 {
-    batch_unref(r->sub->owner->hub, r->batch);
-    r->batch = NULL;
+    pages_unref(r->pager.pages);
+    r->pager.pages = NULL;
     r->at = 0;
 }
 
@@ -45,15 +67,6 @@ static void replace(struct store_msg **slot, struct store_msg *m)
 
 /* ---- pages ---- */
 
-static uint32_t page_bytes(const struct round *r)
-{
-    uint32_t max = r->kind == LOG_ROUND_VALUES ? VALUES_PAGE_MAX : NEWEST_PAGE_MAX;
-    uint32_t share = BATCHES_BYTES_MAX / PAYLOAD_SHARE / r->sub->owner->hub->round_count;
-    return share < PAGE_MIN ? PAGE_MIN : share > max ? max : share;
-}
-
-static void on_page(struct waiter *w, bool ok, const struct log_page *page);
-
 static const struct parts *parts_of(const struct round *r)
 {
     return r->sub->channel->has_parts ? r->sub->extra->parts : NULL;
@@ -64,26 +77,21 @@ static bool ask_page(struct round *r)
 {
     const struct sub *part = parts_of(r) != NULL ? parts_of(r)->at[r->part] : NULL;
     const struct hub_channel *c = part != NULL ? part->channel : r->sub->channel;
+    uint32_t bytes_max = r->kind == LOG_ROUND_VALUES ? VALUES_PAGE_MAX : NEWEST_PAGE_MAX;
     if (part != NULL) r->epoch = part->epoch;
-    struct log_range range = {.epoch = r->epoch,
-                              .after = r->after,
-                              .last = r->top > r->floor ? r->top : r->floor,
-                              .bytes_max = page_bytes(r),
-                              .from_source = true,
-                              .round = r->kind,
-                              .after_name = r->visited == NULL ? dun_slice("", 0)
-                                                               : store_msg_origin(r->visited)};
+    struct log_range range = {
+        .epoch = r->epoch,
+        .after = r->after,
+        .last = r->top > r->floor ? r->top : r->floor,
+        .bytes_max = pager_share(&r->pager, PAYLOAD_SHARE, PAGE_MIN, bytes_max),
+        .from_source = true,
+        .round = r->kind,
+        .after_name =
+            r->pager.visited == NULL ? dun_slice("", 0) : store_msg_origin(r->pager.visited)};
     range.count_max = range.bytes_max / 32; /* tiny payloads must not make a page large */
     if (part != NULL) range.last = part->seq;
-    drop_batch(r);
-    r->waiter.done = on_page;
-    return hub_log_fetch(r->sub->owner->hub, NULL, &r->waiter, &c->log, hub_channel_name(c),
-                         &range) == DUN_OK;
-}
-
-static void retry_later(struct round *r)
-{
-    dun_list_append(&r->sub->owner->hub->round_retries, &r->in_retries);
+    drop_pages(r);
+    return pager_fetch(&r->pager, c, &range);
 }
 
 /* Returns @m as the client of the round gets it, with one reference. */
@@ -107,28 +115,28 @@ static bool is_wanted(const struct round *r, const struct store_msg *m)
 /* Returns the next message of the page that the client wants, which stays the next. NULL: none is left. */
 static struct store_msg *peek(struct round *r)
 {
-    if (r->batch != NULL && r->batch->emptied) {
-        drop_batch(r);
+    if (r->pager.pages != NULL && r->pager.pages->emptied) {
+        drop_pages(r);
         r->more = true;
     }
-    for (; r->batch != NULL && r->at < r->batch->count; r->at++) {
-        struct store_msg *m = r->batch->msgs[r->at];
+    for (; r->pager.pages != NULL && r->at < r->pager.pages->count; r->at++) {
+        struct store_msg *m = r->pager.pages->msgs[r->at];
         if (!log_is_hole(m) && is_wanted(r, m)) return m;
-        replace(&r->visited, m);
+        replace(&r->pager.visited, m);
     }
     if (!r->more && parts_of(r) != NULL && r->part + 1 < parts_of(r)->count) {
         r->part++;
         r->more = true;
-        drop_batch(r);
-        replace(&r->visited, NULL);
+        drop_pages(r);
+        replace(&r->pager.visited, NULL);
     }
     return NULL;
 }
 
 static void hold(struct round *r, struct store_msg *m)
 {
-    replace(&r->held, m);
-    replace(&r->visited, m);
+    replace(&r->pager.held, m);
+    replace(&r->pager.visited, m);
     if (m->seq > r->floor) r->floor = m->seq;
     r->at++;
 }
@@ -142,34 +150,32 @@ static bool take_page(struct round *r, const struct log_page *page)
         r->loss = HUB_GAP_EPOCH_CHANGED;
     else if (pos->first_seq > r->after + 1)
         r->loss = sub_gap_reason(pos);
-    r->batch = batch_create(r->sub->owner->hub, page->msgs, page->count);
+    pages_make_room(r->pager.budget);
+    r->pager.pages = pages_create(r->pager.budget);
+    pages_prepend(r->pager.pages, page->msgs, page->count);
     r->more = pos->partial;
     return true;
 }
 
 static void on_page(struct waiter *w, bool ok, const struct log_page *page)
 {
-    struct round *r = DUN_CONTAINER(w, struct round, waiter);
-    struct waiter *subscribe = r->sub->extra->parked;
-    bool taken = ok && take_page(r, page);
-    if (subscribe == NULL) {
-        if (taken)
-            hub_lag(r->sub->owner);
-        else
-            retry_later(r);
-        return;
+    struct round *r = DUN_CONTAINER(w, struct round, pager.waiter);
+    if (!ok || !take_page(r, page)) {
+        pager_retry_later(&r->pager);
+    } else if (sub_is_placing(r->sub)) { /* the reply depends on whether there is any value */
+        struct store_msg *first = peek(r);
+        if (first != NULL) hold(r, first);
+        if (first == NULL && r->more && r->loss == HUB_GAP_NONE && ask_page(r)) return;
     }
-    struct store_msg *first = taken ? peek(r) : NULL;
-    if (first != NULL) hold(r, first);
-    if (taken && first == NULL && r->more && r->loss == HUB_GAP_NONE && ask_page(r)) return;
-    subscribe->done(subscribe, true, NULL);
+    sub_paged(r->sub);
 }
 
 static struct round *begin_round(struct sub *sub, enum log_round kind, uint64_t epoch,
                                  uint64_t after, uint64_t top)
 {
-    struct round *r = round_of(sub);
-    DUN_ASSERT(r->kind == LOG_NO_ROUND && r->batch == NULL && r->held == NULL);
+    struct round *r = get_round(sub);
+    DUN_ASSERT(r->kind == LOG_NO_ROUND && r->pager.pages == NULL && r->pager.held == NULL);
+    r->pager.waiter.done = on_page;
     r->kind = kind;
     r->epoch = epoch;
     r->after = after;
@@ -185,18 +191,18 @@ bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
 
 enum round_start round_start_of(const struct sub *sub)
 {
-    const struct round *r = sub->extra->round;
+    const struct round *r = round_of(sub);
     if (r->loss != HUB_GAP_NONE) return ROUND_FAILED;
-    return r->held != NULL ? ROUND_HAS_VALUES : r->more ? ROUND_FAILED : ROUND_EMPTY;
+    return r->pager.held != NULL ? ROUND_HAS_VALUES : r->more ? ROUND_FAILED : ROUND_EMPTY;
 }
 
 /* ---- sending a round ---- */
 
-/* Sends r->held with the offset @seq, or with none. Returns as sub_send(). */
+/* Sends r->pager.held with the offset @seq, or with none. Returns as sub_send(). */
 static uint32_t send_held(struct round *r, uint64_t seq)
 {
     struct sub *sub = r->sub;
-    struct store_msg *copy = copy_for_client(r, r->held);
+    struct store_msg *copy = copy_for_client(r, r->pager.held);
     struct dun_blob *blob = NULL;
     copy->seq = seq;
     uint32_t spent = sub_send(sub, copy, r->epoch, &blob);
@@ -224,11 +230,11 @@ static void finish_round(struct round *r)
     if (r->kind == LOG_ROUND_VALUES) counter_add(&sub->owner->hub->counters, COUNTER_ROUNDS, 1);
     sub_skip_to(sub, r->epoch, r->top);
     if (parts_of(r) != NULL) release_idle_parts(parts_of(r));
-    drop_batch(r);
-    replace(&r->visited, NULL);
-    replace(&r->held, NULL);
+    drop_pages(r);
+    replace(&r->pager.visited, NULL);
+    replace(&r->pager.held, NULL);
     r->kind = LOG_NO_ROUND;
-    if (!sub->conflated) sub_end_round(sub);
+    if (!sub->conflated) sub_drop_pager(sub);
 }
 
 static uint32_t send_round(struct round *r, uint32_t max)
@@ -237,11 +243,11 @@ static uint32_t send_round(struct round *r, uint32_t max)
     while (spent <= max) {
         struct store_msg *next = peek(r);
         if (next == NULL && r->more) {
-            if (!ask_page(r)) retry_later(r);
+            if (!ask_page(r)) pager_retry_later(&r->pager);
             break;
         }
-        if (r->held != NULL && !sub_has_room(r->sub, r->held)) break;
-        if (r->held != NULL) spent += send_held(r, next == NULL ? r->top : 0);
+        if (r->pager.held != NULL && !sub_has_room(r->sub, r->pager.held)) break;
+        if (r->pager.held != NULL) spent += send_held(r, next == NULL ? r->top : 0);
         if (next == NULL) {
             finish_round(r);
             break;
@@ -253,7 +259,7 @@ static uint32_t send_round(struct round *r, uint32_t max)
 
 /* ---- batches ---- */
 
-static void take_batch(struct round *r, struct batch *b)
+static void take_batch(struct round *r, struct pages *b)
 {
     uint32_t low = 0, high = b->count;
     while (low < high) {
@@ -263,26 +269,26 @@ static void take_batch(struct round *r, struct batch *b)
         else
             low = middle + 1;
     }
-    r->batch = b;
+    r->pager.pages = b;
     r->at = low;
-    r->news = false;
+    r->pager.news = false;
 }
 
 static uint32_t send_batch(struct round *r, uint32_t max)
 {
     struct sub *sub = r->sub;
-    struct batch *b = r->batch;
+    struct pages *b = r->pager.pages;
     uint32_t spent = 1;
     for (; r->at < b->count && spent <= max && sub_has_room(sub, b->msgs[r->at]); r->at++) {
         if (b->msgs[r->at]->prev_seq > sub->seq)
             counter_add(&sub->owner->hub->counters, COUNTER_CONFLATED, 1);
         spent +=
-            sub_send(sub, b->msgs[r->at], b->epoch, batch_encoded(b, sub_encoding(sub), r->at));
+            sub_send(sub, b->msgs[r->at], b->epoch, pages_encoded(b, sub_encoding(sub), r->at));
     }
     if (r->at < b->count) return spent;
     if (!b->emptied) sub_skip_to(sub, b->epoch, b->to);
-    sub->behind = b->emptied || r->news;
-    sub_end_round(sub);
+    sub->behind = b->emptied || r->pager.news;
+    sub_drop_pager(sub);
     return spent;
 }
 
@@ -311,7 +317,7 @@ static uint32_t plan(struct sub *sub)
 {
     struct hub *h = sub->owner->hub;
     const struct log_source *source = sub->channel->log.source;
-    struct round *r = round_of(sub);
+    struct round *r = get_round(sub);
     struct log_query q = sub_query(sub);
     struct log_span span = {0};
     struct collector *collector = NULL;
@@ -321,20 +327,20 @@ static uint32_t plan(struct sub *sub)
     bool held = verdict == LOG_HELD && (span.pos.seq >= r->floor || sub->seq >= r->floor);
     uint32_t read = held ? collect_stretch(sub, &q, &collector) : 0;
     h->ops.log_unlock(h->ops.ctx, q.group);
-    struct batch *b = collector_finish(h, &collector);
+    struct pages *b = collector_finish(h, &collector);
     if (held && read <= STRETCH_MAX && b != NULL && b->from <= sub->seq) {
         take_batch(r, b);
         b->epoch = sub->epoch;
         return 1 + read / READS_PER_UNIT;
     }
-    batch_unref(h, b);
+    pages_unref(b);
     if (verdict == LOG_GAP) {
         sub_interrupt(sub, sub_gap_of(&span).reason);
     } else if (verdict == LOG_RETRY) {
-        retry_later(r);
+        pager_retry_later(&r->pager);
     } else if (held && read == 0) {
         sub->behind = false;
-        sub_end_round(sub);
+        sub_drop_pager(sub);
     } else {
         uint64_t end = log_end(&span.pos) > r->floor ? log_end(&span.pos) : r->floor;
         counter_add(&h->counters, COUNTER_CONFLATED, 1);
@@ -380,14 +386,14 @@ static uint32_t plan_part(struct sub *part, uint32_t max)
     struct hub *h = part->owner->hub;
     struct collector *collector = NULL;
     bool rest = false;
-    uint32_t read = part->extra->backfill == NULL ? collect_part(part, &collector, &rest) : 0;
-    struct batch *b = collector_finish(h, &collector);
+    uint32_t read = part->extra->pager == NULL ? collect_part(part, &collector, &rest) : 0;
+    struct pages *b = collector_finish(h, &collector);
     if (b == NULL || b->from > part->seq) {
-        batch_unref(h, b);
-        return read / READS_PER_UNIT + sub_catch_up(part, part->extra->backfill == NULL ? 1 : max);
+        pages_unref(b);
+        return read / READS_PER_UNIT + sub_catch_up(part, part->extra->pager == NULL ? 1 : max);
     }
-    take_batch(round_of(part), b);
-    part->extra->round->news = rest;
+    take_batch(get_round(part), b);
+    part->extra->pager->news = rest;
     return 1 + read / READS_PER_UNIT;
 }
 
@@ -395,26 +401,25 @@ static uint32_t plan_part(struct sub *part, uint32_t max)
 
 void round_set_floor(struct sub *sub, uint64_t seq)
 {
-    round_of(sub)->floor = seq;
+    get_round(sub)->floor = seq;
 }
 
 bool round_serves(const struct sub *sub)
 {
-    return sub->extra->round != NULL ||
+    return round_of(sub) != NULL ||
            (sub->conflated && (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part));
 }
 
-bool round_waits(const struct sub *sub)
+bool sub_is_in_round(const struct sub *sub)
 {
-    const struct round *r = sub->extra->round;
-    return r != NULL && (wait_is_pending(&r->waiter) || dun_list_linked(&r->in_retries));
+    return round_of(sub) != NULL && round_of(sub)->kind != LOG_NO_ROUND;
 }
 
 uint32_t round_catch_up(struct sub *sub, uint32_t max)
 {
-    struct round *r = sub->extra->round;
+    struct round *r = round_of(sub);
     if (r == NULL && sub->channel->is_part) return plan_part(sub, max);
-    if (r == NULL || (r->kind == LOG_NO_ROUND && r->batch == NULL)) return plan(sub);
+    if (r == NULL || (r->kind == LOG_NO_ROUND && r->pager.pages == NULL)) return plan(sub);
     if (r->loss != HUB_GAP_NONE) {
         sub_interrupt(sub, r->loss);
         return 1;
@@ -423,7 +428,7 @@ uint32_t round_catch_up(struct sub *sub, uint32_t max)
     return r->kind == LOG_NO_ROUND ? send_batch(r, max) : send_round(r, max);
 }
 
-void round_offer_batch(struct hub_channel *c, struct batch *b)
+void round_offer_batch(struct hub_channel *c, struct pages *b)
 {
     DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
         bool in_epoch = sub->epoch == b->epoch;
@@ -432,13 +437,6 @@ void round_offer_batch(struct hub_channel *c, struct batch *b)
         sub_fall_behind(sub);
         if (!takes) continue;
         b->refs++;
-        take_batch(round_of(sub), b);
+        take_batch(get_round(sub), b);
     }
-}
-
-void round_tick(struct hub *h)
-{
-    for (const struct round *r;
-         (r = DUN_ITEM(dun_list_pop(&h->round_retries), struct round, in_retries)) != NULL;)
-        hub_lag(r->sub->owner);
 }

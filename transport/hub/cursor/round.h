@@ -4,7 +4,7 @@
  * round's top. The values up to there go out in the order of their names, as fast as the client reads.
  * Newer ones come through the cursor afterwards, so no channel goes backwards.
  *
- * A conflated cursor that is behind gets a batch (batch.h) of the newest messages in its log. If the log
+ * A conflated cursor that is behind gets a batch: the newest messages in its log. If the log
  * is too short or too long for that, it gets a round of the newest messages in the tree. Those may be
  * newer than the round's top, and are then repeated later. Served by their offsets, the busiest channels
  * would never have their turn.
@@ -14,8 +14,7 @@
  *
  * (1) Only the last message of a round has an offset, the top. So a client that leaves earlier has its
  *     old position, or offset 0, and gets the whole round again.
- * (2) After a round, a conflated cursor takes no batch that ends before a message that it has sent.
- * (3) A round has at most one request in flight. After a failure, the next tick lets it ask again. */
+ * (2) After a round, a conflated cursor takes no batch that ends before a message that it has sent. */
 #ifndef DUN_TRANSPORT_HUB_CURSOR_ROUND_H
 #define DUN_TRANSPORT_HUB_CURSOR_ROUND_H
 
@@ -32,11 +31,9 @@ enum round_start round_start_of(const struct sub *sub);
 void round_set_floor(struct sub *sub, uint64_t seq);
 /* Whether a round or a batch, and not the log, has the next messages of @sub. */
 bool round_serves(const struct sub *sub);
-bool round_waits(const struct sub *sub); /* for its source */
 /* As sub_catch_up(), for a subscription that round_serves(). */
 uint32_t round_catch_up(struct sub *sub, uint32_t max);
 /* Gives the subscribers of @c the batch @b, at the end of an interval of conflation. */
-void round_offer_batch(struct hub_channel *c, struct batch *b);
-void round_tick(struct hub *h);
+void round_offer_batch(struct hub_channel *c, struct pages *b);
 
 #endif

@@ -13,9 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/parts.h"
-#include "transport/hub/cursor/round_state.h"
 #include "transport/hub/log/log.h"
 
 static const struct sub_extra no_extra;
@@ -42,20 +40,21 @@ void sub_unpark(struct sub *sub)
     sub_trim_extra(sub);
 }
 
-void sub_end_backfill(struct sub *sub)
+void sub_drop_pager(struct sub *sub)
 {
-    if (sub->extra->backfill == NULL) return;
-    backfill_destroy(sub->owner->hub, sub->extra->backfill);
-    sub_extra(sub)->backfill = NULL;
+    if (sub->extra->pager == NULL) return;
+    pager_destroy(sub->extra->pager);
+    sub_extra(sub)->pager = NULL;
     sub_trim_extra(sub);
 }
 
-void sub_end_round(struct sub *sub)
+void sub_paged(struct sub *sub)
 {
-    if (sub->extra->round == NULL) return;
-    round_destroy(sub->owner->hub, sub->extra->round);
-    sub_extra(sub)->round = NULL;
-    sub_trim_extra(sub);
+    struct waiter *subscribe = sub->extra->parked;
+    if (subscribe != NULL)
+        subscribe->done(subscribe, true, NULL);
+    else
+        hub_lag(sub->owner);
 }
 
 void sub_set_delivery(struct sub *sub, struct dun_slice filter, const struct hub_encoding *encoding)
@@ -175,8 +174,7 @@ static void destroy_cursor(struct sub *sub)
     dun_list_remove(&sub->in_channel);
     sub->channel->sub_count--;
     sub_unpark(sub);
-    sub_end_backfill(sub);
-    sub_end_round(sub);
+    sub_drop_pager(sub);
     hub_release(sub->owner->hub, sub->channel);
     dun_blob_unref(sub->extra->filter);
     dun_blob_unref(sub->extra->chan_info);
@@ -242,7 +240,7 @@ struct log_query sub_query(const struct sub *sub)
 
 void sub_fall_behind(struct sub *sub)
 {
-    if (sub->extra->round != NULL) sub->extra->round->news = true;
+    if (sub->extra->pager != NULL) sub->extra->pager->news = true;
     sub->behind = true;
     hub_lag(sub->owner);
 }

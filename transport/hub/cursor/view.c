@@ -1,6 +1,5 @@
 /* transport/hub/cursor/view.c: a subscription as its protocol sees it. The declarations are in sub.h. */
 #include "transport/hub/cursor/parts.h"
-#include "transport/hub/cursor/round_state.h"
 
 struct sub *sub_first(const struct session *s)
 {
@@ -70,9 +69,4 @@ bool sub_is_behind(const struct sub *sub)
     for (uint32_t i = 0; p != NULL && i < p->count; i++)
         if (p->at[i]->behind) return true;
     return p == NULL && sub->behind;
-}
-
-bool sub_is_in_round(const struct sub *sub)
-{
-    return sub->extra->round != NULL && sub->extra->round->kind != LOG_NO_ROUND;
 }

@@ -572,14 +572,14 @@ static void clients_that_do_not_read_hold_a_bounded_amount_of_old_messages(void 
         assert_string_equal(resume(clients[i], "abc", 50), "");
         session_set_blocked(&clients[i]->s, true);
         respond(f, DUN_OK, asked.last, old, EACH);
-        assert_true(f->hub.backfills.bytes <= BACKFILL_BYTES_MAX + BACKFILL_STEP_MAX);
+        assert_true(f->hub.pages.backfills.bytes <= BACKFILL_BYTES_MAX + BACKFILL_STEP_MAX);
     }
     session_set_blocked(&clients[0]->s, false); /* its messages were let go, so it asks again */
     fx_lacks(fx_text(clients[0]), "unsubscribe");
     assert_true(asked.count == CLIENTS + 1 && asked.after == 50);
     for (uint32_t i = 0; i < CLIENTS; i++)
         fx_client_destroy(clients[i]);
-    assert_int_equal(f->hub.backfills.bytes, 0);
+    assert_int_equal(f->hub.pages.backfills.bytes, 0);
     for (uint32_t i = 0; i < EACH; i++)
         store_msg_unref(old[i]);
     dun_free(data);
