@@ -1,4 +1,4 @@
-/* Claims of transport/hub/cursor/resume.c about force_recovery_mode: cache. */
+/* Claims of transport/hub/cursor/place_channel.c about force_recovery_mode: cache. */
 #include "../hub_fixture.h"
 
 static void only_the_newest_message_is_recovered(void **state)

@@ -1,4 +1,4 @@
-/* transport/hub/cursor/resume.c: decides where the cursor of a new subscription begins.
+/* transport/hub/cursor/place_channel.c: decides where the cursor of a new subscription begins.
  * A client comes with its last position, from this peer or another. The reply says whether
  * anything after that position is lost, and may hold the first messages.
  * Before the reply, a subscribe may have to wait for the following, in this order:

@@ -1,4 +1,4 @@
-/* transport/hub/cursor/resume_tree.c: see the header. Each step either ends the subscribe with a reply, or
+/* transport/hub/cursor/place_tree.c: see the header. Each step either ends the subscribe with a reply, or
  * names the step that follows its wait. */
 #include "transport/hub/cursor/resume_tree.h"
 

@@ -1,4 +1,4 @@
-/* transport/hub/cursor/resume_parts.c: see the header. */
+/* transport/hub/cursor/place_parts.c: see the header. */
 #include "transport/hub/cursor/resume_parts.h"
 
 #include "base/alloc.h"
