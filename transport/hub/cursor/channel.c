@@ -57,7 +57,7 @@ static void refuse_channel(struct hub *h, const struct hub_channel *c)
             memcpy(own_text, sub->channel->name, sub->channel->name_len), sub->channel->name_len);
         counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
         if (s->phase == SESSION_OPEN && !sub->started)
-            s->proto->started(s, sub, &(struct sub_start){.err = DUN_E_FULL});
+            s->proto->started(s, sub, &(struct sub_start){.err = DUN_E_FULL, .delayed = true});
         else if (s->phase == SESSION_OPEN && s->proto->restart != NULL)
             s->proto->restart(s, sub);
         else

@@ -105,8 +105,6 @@ static inline uint64_t sub_after_gap(const struct sub *sub, const struct store_p
 /* Returns true if @s has a subscription to a feed's channel, or without @feed, to any other. */
 bool sub_any_in(const struct session *s, bool feed);
 bool sub_any_behind(const struct session *s);
-/* Returns true if this peer serves only feeds, and the client of @sub has subscriptions to them. */
-bool sub_is_beside_feeds(const struct sub *sub);
 /* Reads up to @max messages from the log, or until it is caught up or the client has enough to
  * read; returns the work done: messages and HUB_PUMP_UNITs of bytes, at least 1. The
  * subscription may be gone afterwards. */

@@ -8,6 +8,14 @@ enum { AROUND = 256 /* what an encoding adds to the texts of a message, usually 
 
 /* ---- positions ---- */
 
+bool sub_resumes_pattern(const struct hub_namespace *ns, struct dun_slice channel,
+                         const struct sub_resume *r)
+{
+    return r->recover && hub_source_feeds(ns->source) && r->epoch.len != 0 &&
+           memchr(r->epoch.data, '.', r->epoch.len) != NULL &&
+           pattern_kind_in_feed(channel) == PATTERN_VALID && !DUN_MUTATE(MUTATION_PATTERN_AS_KEY);
+}
+
 uint64_t parts_sum(const struct parts *p)
 {
     uint64_t sum = 0;

@@ -17,8 +17,6 @@ enum { PARTS_PER_SESSION_MAX = 1024 };
 
 struct parts {
     struct sub *whole;
-    /* Takes the place of protocol.started for the parts. */
-    void (*placed)(struct sub *part, const struct sub_start *st);
     uint64_t epoch;       /* of the first partition; the epochs of a topic change together */
     uint64_t advanced_ms; /* when the positions of idle parts last moved on */
     uint32_t count;

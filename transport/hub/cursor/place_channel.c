@@ -1,4 +1,4 @@
-/* transport/hub/cursor/place_channel.c: decides where the cursor of a new subscription begins.
+/* transport/hub/cursor/place_channel.c: where a new cursor begins in one log, outside trees.
  * A client comes with its last position, from this peer or another. The reply says whether
  * anything after that position is lost, and may hold the first messages.
  * Before the reply, a subscribe may have to wait for the following, in this order:
@@ -11,14 +11,13 @@
  *     messages after the position. The cursor requests the later steps.
  * In cache mode (force_recovery_mode, or conflation), a client recovers only the newest message. That
  * mode is unrelated to an edge's cache. */
-#include "transport/hub/cursor/resume.h"
-
-#include "base/alloc.h"
 #include "base/assert.h"
+#include "store/feed_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/backfill.h"
-#include "transport/hub/cursor/resume_reply.h"
+#include "transport/hub/cursor/subscribe.h"
 #include "transport/hub/log/log.h"
+
 enum {
     /* In a channel with at least this many subscribers, pages begin at a multiple of PAGE_ALIGN.
      * Then clients that reconnect together ask for the same page. */
@@ -27,29 +26,122 @@ enum {
     PAGE_BYTES_MAX = 512 * 1024
 };
 
-enum step {
-    STEP_REPLY,
-    STEP_OPEN, /* this step and the next three are (1) to (4) above */
-    STEP_SYNC,
-    STEP_PAGE,
-    STEP_BACKFILL,
-    STEP_RETRY, /* the client is told to try this channel again */
-    STEP_REFUSE /* the client is sent to another peer */
-};
+/* ---- the messages in the reply ---- */
 
-/* A subscribe that has no reply yet. It is copied to the heap only if it has to wait. */
-struct subscribe {
-    struct waiter waiter;
-    struct sub *sub;
-    struct log_query query;       /* includes the client's position, if it is valid */
-    bool recover, wants_messages; /* resume after `query`; put the first messages into the reply */
-    bool names_epoch;             /* the client has sent an epoch, valid or not */
-    enum step waited_for;         /* the step last waited for, or STEP_REPLY if there was none */
-};
+static void reply_keep_first(struct sub_start *st, uint32_t keep)
+{
+    for (uint32_t i = keep; i < st->count; i++)
+        store_msg_unref(st->msgs[i]);
+    st->count = keep;
+}
+
+/* The reply ends at the byte limit, or before the first large message (large.h). The cursor sends
+ * that message later, so that its encoding is shared with other clients. Returns the bytes that stay. */
+static size_t reply_limit_bytes(const struct session *s, struct sub_start *st)
+{
+    enum { ESCAPED_MAX = DUN_CLIENT_REPLY_MAX / 4 }; /* as text for deltas, JSON may double */
+    size_t room = flow_reply_room(s), bytes = 0;
+    uint32_t keep = 0;
+    if (room > ESCAPED_MAX) room = ESCAPED_MAX;
+    while (keep < st->count && bytes + flow_bytes_of(st->msgs[keep]) <= room &&
+           !large_is(st->msgs[keep]))
+        bytes += flow_bytes_of(st->msgs[keep++]);
+    reply_keep_first(st, keep);
+    return bytes;
+}
+
+/* All replies in one turn of the worker's loop share a budget of messages, so that a reconnect
+ * storm does not delay other clients. */
+static uint32_t inline_max(const struct session *s)
+{
+    uint32_t left = s->hub->inline_left;
+    if (session_unread(s)) return 0;
+    return left < DUN_CLIENT_HISTORY_MAX ? left : DUN_CLIENT_HISTORY_MAX;
+}
+
+/* Moves st->from past the leading @msgs that the filter rejects, and then past any holes, which
+ * become the gap. Returns their number.
+ * A hole stands for a feed's message that cannot be delivered. A cursor that meets one makes the
+ * client subscribe again, so the reply must skip the hole, or the client would loop for ever. */
+static uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs,
+                                 uint32_t count, struct sub_start *st)
+{
+    uint32_t first = 0;
+    while (first < count && !log_is_hole(msgs[first]) && !sub_wants(sub, msgs[first]))
+        first++;
+    uint32_t end = first + log_count_while(msgs + first, count - first, true);
+    if (end > 0) st->from = msgs[end - 1]->seq;
+    if (end == first) return end;
+    st->gap = sub_gap_at(msgs[first], msgs[end - 1]);
+    st->recovered = false;
+    return end;
+}
+
+/* Only a subscribe reply can report a hole (log_is_hole()) as a gap. So if the log may have holes,
+ * check the first message for one even when inline_max() is 0. If a hole follows other messages,
+ * the reply ends before the hole. */
+static void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,
+                             struct sub_start *st)
+{
+    const struct log_source *source = sub->channel->log.source;
+    uint32_t max = inline_max(sub->owner);
+    struct log_range range = {.epoch = epoch,
+                              .after = st->from,
+                              .last = UINT64_MAX,
+                              .count_max = max == 0 && source->sparse ? 1 : max};
+    if (range.count_max == 0) return;
+    st->msgs = dun_malloc(range.count_max * sizeof(struct store_msg *));
+    st->count = source->ops->read(source, q, &range, st->msgs);
+    bool skipped = source->sparse && reply_skip_first(sub, st->msgs, st->count, st) > 0;
+    reply_keep_first(st, max == 0 || skipped || sub->channel->is_part
+                             ? 0
+                             : log_count_while(st->msgs, st->count, false));
+}
+
+/* Returns how many of the log's last messages reply_newest() examines. */
+static uint32_t reply_newest_depth(const struct sub *sub)
+{
+    const struct hub_namespace *ns = sub->channel->ns;
+    /* An older message that passes the filter is no longer the channel's value. */
+    bool only_value = hub_namespace_has_values(ns) && ns->force_recovery_mode == 0;
+    if (sub->extra->filter != NULL && !only_value) return DUN_CLIENT_HISTORY_MAX;
+    return sub->channel->log.source->sparse ? HUB_PUMP_MAX : 1;
+}
+
+static uint64_t newest_of(const struct sub *sub, const struct store_position *pos,
+                          struct store_msg *const *msgs, uint32_t count)
+{
+    while (count > 0) {
+        struct store_msg *m = msgs[--count];
+        if (sub->extra->filter != NULL)
+            session_charge(sub->owner, sub->extra->filter->len + m->tags_len);
+        if (m->seq >= pos->first_seq && !log_is_hole(m) && sub_wants(sub, m)) return m->seq;
+    }
+    return 0;
+}
+
+/* Returns the seq of the newest message that the client would get, or 0 if it finds none. */
+static uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
+                             const struct store_position *pos)
+{
+    const struct log_source *source = sub->channel->log.source;
+    struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX];
+    struct log_range range = {.epoch = pos->epoch,
+                              .last = pos->seq,
+                              .count_max = reply_newest_depth(sub),
+                              .newest = true};
+    uint32_t count = source->ops->read(source, q, &range, msgs);
+    uint64_t seq = newest_of(sub, pos, msgs, count);
+    while (count > 0)
+        store_msg_unref(msgs[--count]);
+    return seq == 0 && q->page != NULL ? newest_of(sub, pos, q->page->msgs, q->page->count) : seq;
+}
+
+/* ---- the position ---- */
 
 /* One attempt to place the cursor. A subscribe makes a new attempt after each wait. */
 struct attempt {
-    const struct subscribe *sb;
+    struct subscribe *sb;
     /* A copy of sb->query. The attempt adds the fetched page, and may change the position. */
     struct log_query query;
     struct log_span span;
@@ -77,7 +169,7 @@ static void reply_by_verdict(struct attempt *a)
     }
     a->st.recovered = true;
     a->st.from = a->span.next;
-    if (a->span.next < a->span.pos.seq && a->sb->wants_messages)
+    if (a->span.next < a->span.pos.seq && a->sb->asked.wants_messages && a->sb->sub->recoverable)
         reply_read_first(a->sb->sub, &a->query, a->span.pos.epoch, &a->st);
 }
 
@@ -92,7 +184,7 @@ static bool needs_page(const struct attempt *a)
            (a->span.pos.partial && sub->recoverable && backfill_of(sub) == NULL);
 }
 
-static enum step reply_newest_only(struct attempt *a)
+static enum subscribe_step reply_newest_only(struct attempt *a)
 {
     uint64_t newest = reply_newest(a->sb->sub, &a->query, &a->span.pos);
     bool placed = a->st.recovered || a->st.gap.reason == HUB_GAP_UNREADABLE;
@@ -143,12 +235,13 @@ static void go_on_after_gap(struct attempt *a)
     if (st->recovered) st->gap = (struct sub_gap){0};
 }
 
-static enum step recover(struct attempt *a)
+static enum subscribe_step recover(struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
     if (a->verdict == LOG_FETCH_FIRST && needs_page(a)) return STEP_PAGE;
     reply_by_verdict(a);
-    enum step step = sub->recoverable && in_cache_mode(sub) ? reply_newest_only(a) : STEP_REPLY;
+    enum subscribe_step step =
+        sub->recoverable && in_cache_mode(sub) ? reply_newest_only(a) : STEP_REPLY;
     if (step != STEP_REPLY) return step;
     if (!sub->recoverable) withhold(a);
     /* In cache mode, do not skip what this peer has yet to read of a feed: the newest message may
@@ -160,7 +253,7 @@ static enum step recover(struct attempt *a)
 
 /* Starts the client at the end of the log, or just before the newest message if the namespace has
  * the option `latest`. @opened is the voter's response to the channel's open, or NULL. */
-static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
+static enum subscribe_step begin_at_end(struct attempt *a, const struct log_page *opened)
 {
     const struct hub_channel *c = a->sb->sub->channel;
     struct store_position *pos = &a->span.pos;
@@ -175,7 +268,7 @@ static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
 }
 
 /* The caller holds the group's lock. */
-static enum step read_log(struct attempt *a, const struct log_page *opened)
+static enum subscribe_step read_log(struct attempt *a, const struct log_page *opened)
 {
     const struct sub *sub = a->sb->sub;
     if (!hub_log_takes_subscribers(sub->owner->hub, &sub->channel->log)) return STEP_REFUSE;
@@ -187,7 +280,7 @@ static enum step read_log(struct attempt *a, const struct log_page *opened)
     }
     if (a->verdict == LOG_RETRY) return STEP_RETRY;
     if (a->verdict == LOG_SYNC_FIRST) return STEP_SYNC;
-    return a->sb->recover ? recover(a) : begin_at_end(a, opened);
+    return a->sb->asked.recover ? recover(a) : begin_at_end(a, opened);
 }
 
 /* In cache mode, a client without an epoch gets no backfill, because the backfill would read a
@@ -196,7 +289,7 @@ static bool needs_backfill(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
     return a->verdict == LOG_FETCH_FIRST && a->span.loss == LOG_TRIMMED && sub->recoverable &&
-           (!in_cache_mode(sub) || a->sb->names_epoch);
+           (!in_cache_mode(sub) || a->sb->asked.epoch.len > 0);
 }
 
 /* Updates @st with the result of the backfill's first step, which confirms, narrows or removes the
@@ -226,18 +319,18 @@ static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
 
 /* Returns STEP_REPLY if the cursor is placed and a->st is complete. Otherwise returns the step to
  * take instead. */
-static enum step place_cursor(struct attempt *a, const struct log_page *opened)
+static enum subscribe_step place_cursor(struct attempt *a, const struct log_page *opened)
 {
     struct sub *sub = a->sb->sub;
     struct hub *h = sub->owner->hub;
     struct sub_start *st = &a->st;
     if (sub->channel->opening) return STEP_OPEN;
     h->ops.log_lock(h->ops.ctx, a->query.group);
-    enum step step = read_log(a, opened);
+    enum subscribe_step step = read_log(a, opened);
     if (step == STEP_REPLY) (void)holds_ask(h, sub->channel);
     h->ops.log_unlock(h->ops.ctx, a->query.group);
     if (step != STEP_REPLY) return step;
-    if (a->sb->recover && a->query.page == NULL) hub_log_count_hit(h, &a->span.pos);
+    if (a->sb->asked.recover && a->query.page == NULL) hub_log_count_hit(h, &a->span.pos);
     size_t bytes = reply_limit_bytes(sub->owner, st);
     h->inline_left -= st->count;
     st->epoch = a->span.pos.epoch;
@@ -247,15 +340,11 @@ static enum step place_cursor(struct attempt *a, const struct log_page *opened)
         return STEP_BACKFILL;
     else if (!resume_in_backfill(sub, st))
         return STEP_RETRY;
-    sub->epoch = st->epoch;
-    sub->seq = st->count > 0 ? st->msgs[st->count - 1]->seq : st->from;
-    sub->behind = sub->seq < a->span.pos.seq || backfill_of(sub) != NULL;
-    if (a->sb->recover && (sub->behind || bytes > 0)) flow_begin(sub->owner, bytes);
-    if (sub->behind) hub_lag(sub->owner);
+    sub_skip_to(sub, st->epoch, st->count > 0 ? st->msgs[st->count - 1]->seq : st->from);
+    a->sb->is_at_end = sub->seq >= a->span.pos.seq && backfill_of(sub) == NULL;
+    if (a->sb->asked.recover && (!a->sb->is_at_end || bytes > 0)) flow_begin(sub->owner, bytes);
     return STEP_REPLY;
 }
-
-/* ---- waiting ---- */
 
 static struct log_range page_for(const struct attempt *a)
 {
@@ -263,7 +352,7 @@ static struct log_range page_for(const struct attempt *a)
     const struct log_query *q = &a->sb->query;
     struct log_range range = {
         .epoch = a->span.pos.epoch, .last = a->span.pos.first_seq - 1, .bytes_max = PAGE_BYTES_MAX};
-    if (!a->sb->recover || in_cache_mode(sub)) {
+    if (!a->sb->asked.recover || in_cache_mode(sub)) {
         range.newest = true;
         range.count_max = reply_newest_depth(sub);
     } else if (a->span.loss == LOG_OTHER_EPOCH) {
@@ -277,89 +366,11 @@ static struct log_range page_for(const struct attempt *a)
     return range;
 }
 
-/* On failure, returns the error for the reply (sub_start.err). */
-static dun_err wait_for_step(const struct attempt *a, enum step step)
-{
-    struct sub *sub = a->sb->sub;
-    struct session *s = sub->owner;
-    const struct hub_channel *c = sub->channel;
-    if (sub->extra->parked == NULL)
-        sub_extra(sub)->parked = memcpy(dun_malloc(sizeof *a->sb), a->sb, sizeof *a->sb);
-    struct subscribe *sb = DUN_CONTAINER(sub->extra->parked, struct subscribe, waiter);
-    bool has_synced = sb->waited_for == STEP_SYNC || sb->waited_for == STEP_BACKFILL;
-    dun_err e;
-    sb->waited_for = step;
-    if (step == STEP_SYNC) {
-        e = has_synced ? DUN_E_STALE : wait_for_sync(s, &sb->waiter, c->log.source, &sb->query);
-        /* If the log lags or is a cache, return DUN_E_IO, so the client retries only this channel.
-         * Whether clients should move to another peer is decided in cluster/service.c. */
-        return e != DUN_OK && e != DUN_E_UNREADY && hub_log_is_late(s->hub, &c->log) ? DUN_E_IO : e;
-    }
-    if (step == STEP_BACKFILL) {
-        return backfill_ask(sub, a->st.gap.epoch, a->st.gap.from - 1) ? DUN_OK : DUN_E_IO;
-    }
-    if (a->query.page != NULL) return DUN_E_IO;
-    if (step == STEP_OPEN) {
-        sb->query.trust = LOG_UNSYNCED; /* a sync from before the open does not cover the channel */
-        e = hub_channel_await(s, c, &sb->waiter);
-    } else {
-        struct log_range range = page_for(a);
-        e = hub_log_fetch(s->hub, s, &sb->waiter, &c->log, hub_channel_name(c), &range);
-    }
-    return e == DUN_OK || e == DUN_E_UNREADY ? e : DUN_E_IO;
-}
-
-/* @page is the response that @sb has waited for, or NULL. */
-static void try_subscribe(struct subscribe *sb, const struct log_page *page)
+static void take_position(struct subscribe *sb)
 {
     struct sub *sub = sb->sub;
-    sb->query.group = sub->channel->log.group;
-    /* A client without a position may have seen a newer value at another peer. */
-    sb->query.needs_current = sb->recover ? sub->recoverable && in_cache_mode(sub)
-                                          : hub_namespace_has_values(sub->channel->ns);
-    sb->query.newest_only = sub_needs_only_newest(sub);
-    struct attempt a = {.sb = sb, .query = sb->query};
-    if (sb->waited_for == STEP_PAGE) a.query.page = page;
-    enum step step = place_cursor(&a, sb->waited_for == STEP_OPEN ? page : NULL);
-    if (step == STEP_RETRY || step == STEP_REFUSE) {
-        a.st.err = step == STEP_RETRY ? DUN_E_IO : DUN_E_UNREADY;
-    } else if (step != STEP_REPLY) {
-        a.st.err = wait_for_step(&a, step);
-        if (a.st.err == DUN_OK) return;
-        /* The wait could not begin, but sub->extra->parked is now set, which marks the reply as
-         * delayed for the protocol. So clear that field, unless there was an earlier wait. */
-        if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
-    }
-    if (a.st.err != DUN_OK) sub_drop_pager(sub);
-    /* Without a majority, this peer can still serve feeds. If the client subscribes to any, fail
-     * only this subscribe: any error but DUN_E_IO would close the whole connection. */
-    if (a.st.err != DUN_OK && sub_is_beside_feeds(sub)) {
-        a.st.err = DUN_E_IO;
-        sub->owner->unserved = true;
-    }
-    sub_reply(sb->sub, sb->recover, &a.st);
-}
-
-static void on_waited(struct waiter *w, bool ok, const struct log_page *page)
-{
-    struct subscribe *sb = DUN_CONTAINER(w, struct subscribe, waiter);
-    if (sb->sub->owner->phase != SESSION_OPEN) return; /* closing the session frees @sb */
-    bool syncs = sb->waited_for == STEP_SYNC || sb->waited_for == STEP_BACKFILL;
-    if (syncs) sb->query.trust = ok ? LOG_SYNCED : LOG_UNSYNCED;
-    if (ok || syncs)
-        try_subscribe(sb, page);
-    else
-        sub_reply(sb->sub, sb->recover, &(struct sub_start){.err = DUN_E_IO});
-}
-
-void resume_channel(struct sub *sub, const struct sub_resume *r)
-{
+    struct sub_resume *r = &sb->asked;
     const struct log_source *source = sub->channel->log.source;
-    struct subscribe sb = {.waiter = {.done = on_waited, .uncharged = sub->channel->is_part},
-                           .sub = sub,
-                           .query = {.channel = hub_channel_name(sub->channel), .seq = r->seq},
-                           .wants_messages = r->wants_messages && sub->recoverable,
-                           .names_epoch = r->epoch.len > 0};
     uint64_t epoch;
     bool positions;
     /* A well-formed epoch means that the client got its position from the cluster. So check that
@@ -367,11 +378,42 @@ void resume_channel(struct sub *sub, const struct sub_resume *r)
      * works because the store numbers the messages of every channel. */
     bool has_epoch = r->recover && sub_epoch_parse(r->epoch, &epoch);
     sub->resumed =
-        has_epoch && source->ops->exists(source, sb.query.channel, &positions) && positions;
+        has_epoch && source->ops->exists(source, sb->query.channel, &positions) && positions;
     if (sub->resumed) sub->numbered = true;
-    sb.recover = has_epoch || (r->recover && sub->numbered);
-    sb.query.has_position = sb.recover && sub->numbered && (has_epoch || !sb.names_epoch);
+    r->recover = has_epoch || (r->recover && sub->numbered);
+    sb->query.has_position = r->recover && sub->numbered && (has_epoch || r->epoch.len == 0);
     if (has_epoch && sub->numbered)
-        sb.query.epoch = epoch != 0 ? epoch : UINT64_MAX; /* in a query, 0 would match any epoch */
-    try_subscribe(&sb, NULL);
+        sb->query.epoch = epoch != 0 ? epoch : UINT64_MAX; /* in a query, 0 would match any epoch */
+}
+
+enum subscribe_step place_channel(struct subscribe *sb, const struct log_page *page)
+{
+    const struct sub *sub = sb->sub;
+    if (sb->waited == STEP_BEGIN) {
+        if (sub_resumes_pattern(sub->channel->ns, sb->query.channel, &sb->asked)) {
+            sb->reply.why = "this peer lacks allow_wildcards; set it at all peers";
+            return STEP_RETRY;
+        }
+        take_position(sb);
+    } else if (sb->waited == STEP_SYNC || sb->waited == STEP_BACKFILL) {
+        sb->query.trust = sb->wait_failed ? LOG_UNSYNCED : LOG_SYNCED;
+    } else if (sb->wait_failed) {
+        sb->reply.err = DUN_E_IO; /* a slow voter is no reason to call the client unserved */
+        return STEP_REPLY;
+    }
+    sb->query.group = sub->channel->log.group;
+    /* A client without a position may have seen a newer value at another peer. */
+    sb->query.needs_current = sb->asked.recover ? sub->recoverable && in_cache_mode(sub)
+                                                : hub_namespace_has_values(sub->channel->ns);
+    sb->query.newest_only = sub_needs_only_newest(sub);
+    struct attempt a = {.sb = sb, .query = sb->query};
+    if (sb->waited == STEP_PAGE) a.query.page = page;
+    enum subscribe_step step = place_cursor(&a, sb->waited == STEP_OPEN ? page : NULL);
+    sb->reply = a.st;
+    if (a.query.page != NULL && (step == STEP_OPEN || step == STEP_PAGE)) return STEP_RETRY;
+    if (step == STEP_OPEN) sb->query.trust = LOG_UNSYNCED; /* no earlier sync covers the channel */
+    if (step == STEP_PAGE) sb->range = page_for(&a);
+    if (step == STEP_BACKFILL)
+        sb->range = (struct log_range){.epoch = a.st.gap.epoch, .after = a.st.gap.from - 1};
+    return step;
 }

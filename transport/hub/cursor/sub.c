@@ -100,12 +100,6 @@ bool sub_any_behind(const struct session *s)
     return false;
 }
 
-bool sub_is_beside_feeds(const struct sub *sub)
-{
-    const struct session *s = sub->owner;
-    return s->hub->mode.feeds_only && !sub->channel->log.source->fed && sub_any_in(s, true);
-}
-
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed)
 {
     if (filter + info == 0) return true;
