@@ -11,7 +11,8 @@
  * A quiet client can be sent no push, not even its own join, so it joins when it is unmuted. */
 static inline bool join_is_present(const struct sub *sub)
 {
-    return sub->started && !sub->owner->quiet && sub->owner->proto->identify != NULL;
+    return sub->state != CURSOR_PLACING && !sub->owner->quiet &&
+           sub->owner->proto->identify != NULL;
 }
 
 /* Announces at all peers that @who, the client of @sub, has joined or left. */

@@ -148,7 +148,7 @@ static struct sub *sub_with_joins(const struct session *s, const struct question
 {
     if (s == NULL || (q->kind != QUERY_PRESENCE && q->kind != QUERY_STATS)) return NULL;
     struct sub *sub = sub_find(s, dun_slice(q->channel, q->channel_len));
-    return sub != NULL && sub->started && sub->joins ? sub : NULL;
+    return sub != NULL && sub->state != CURSOR_PLACING && sub->joins ? sub : NULL;
 }
 
 /* @s waits for the gather that is running; see (2). */

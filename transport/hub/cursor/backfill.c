@@ -60,7 +60,7 @@ static void fail(struct backfill *b)
 /* A conflated pattern skips within each step; a channel skips as it sends (catch_up.c). */
 static bool conflates(const struct backfill *b)
 {
-    return b->sub->conflated && b->sub->channel->is_part;
+    return b->sub->owed.conflated && b->sub->channel->is_part;
 }
 
 /* Returns false if @page is of no use. After another epoch or a move, the cursor then finds that in
@@ -107,6 +107,7 @@ bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
             pager_create(sub->owner, &h->pages.backfills, sizeof(struct backfill));
         sub->extra->pager->pages = pages_create(&h->pages.backfills);
         sub->extra->pager->waiter.done = on_page;
+        if (!sub_is_placing(sub)) sub_set_state(sub, CURSOR_PAGES);
     }
     struct backfill *b = backfill_of(sub);
     DUN_ASSERT(b != NULL);

@@ -13,6 +13,7 @@ enum { FILTER_UNIT = 128 /* bytes of filter and tags that cost as much as encodi
 static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 {
     struct session *s = sub->owner;
+    DUN_ASSERT(sub->owed.gaps && gap->reason != HUB_GAP_NONE);
     counter_add(&s->hub->counters, COUNTER_LOST + gap->reason, 1);
     s->proto->lost(s, sub, gap);
 }
@@ -21,15 +22,14 @@ static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 static void lose(struct sub *sub, struct sub_gap gap)
 {
     bool new_epoch = gap.reason == HUB_GAP_EPOCH_CHANGED;
-    sub_drop_pager(sub);
-    if (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part) {
-        /* Its next subscribe tells the gap, and gives it the values. */
+    sub_set_state(sub, CURSOR_LOG);
+    if (sub->owed.restart) {
         sub_interrupt(sub, gap.reason);
-    } else if (sub_gets_gaps(sub)) {
+    } else if (sub->owed.gaps) {
         tell_lost(sub, &gap);
     } else if (new_epoch && (sub->channel->log.source->sparse || gap.to <= sub->seq)) {
         sub_skip_gap(sub, &gap); /* the seqs show no loss, and the client knows of no epochs */
-        sub->behind = sub->conflated || sub->channel->ns->last_value; /* see sub_after_gap() */
+        if (!sub->owed.value) sub_set_state(sub, CURSOR_LIVE); /* see sub_after_gap() */
     } else if (new_epoch || sub_is_plain(sub)) {
         sub_interrupt(sub, gap.reason);
     } else {
@@ -41,12 +41,12 @@ static void lose(struct sub *sub, struct sub_gap gap)
 static void step_over(struct sub *sub, const struct store_msg *hole)
 {
     struct sub_gap gap = sub_gap_at(hole, hole);
-    if (sub->channel->is_part && sub_gets_gaps(sub)) {
+    if (sub->channel->is_part && sub->owed.gaps) {
         lose(sub, gap);
         return;
     }
     sub_skip_to(sub, sub->epoch, hole->seq);
-    if (sub_gets_gaps(sub)) tell_lost(sub, &gap);
+    if (sub->owed.gaps) tell_lost(sub, &gap);
 }
 
 /* Sends a message that others have had. Returns the work done; 0: see send_encoded(). */
@@ -76,6 +76,7 @@ static bool is_superseded(const struct sub *sub, const struct pages *p)
 static uint32_t send_backfill(struct sub *sub, uint32_t max)
 {
     struct session *s = sub->owner;
+    DUN_ASSERT(sub->state == CURSOR_PAGES);
     struct pages *p = sub->extra->pager->pages;
     uint32_t spent = 1;
     while (p->at < p->count && spent <= max && sub_has_room(sub, p->msgs[p->at])) {
@@ -101,7 +102,7 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
     }
     if (p->at < p->count) return spent;
     if (sub->seq < p->to) sub_skip_to(sub, sub->epoch, p->to);
-    sub_drop_pager(sub);
+    sub_set_state(sub, CURSOR_LOG);
     return spent;
 }
 
@@ -122,7 +123,7 @@ static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
 static void follow_move(struct sub *sub, const struct log_span *span)
 {
     struct session *s = sub->owner;
-    sub_drop_pager(sub);
+    sub_set_state(sub, CURSOR_LOG);
     if (sub->recoverable && s->proto->restart != NULL) {
         s->proto->restart(s, parts_whole_of(sub));
         return;
@@ -143,7 +144,7 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
         more = catch_up_by(sub, msgs[i], pos->epoch);
         spent += more;
     }
-    sub->behind = sub->seq < pos->seq;
+    if (sub->seq >= pos->seq) sub_set_state(sub, CURSOR_LIVE);
     if (more == 0) {
         session_close(s, HUB_CLOSE_UNSUITED);
     } else if (i == hole && hole < count) {
@@ -161,7 +162,7 @@ static struct sub_gap gap_before_newest(const struct sub *sub, const struct log_
     return gap;
 }
 
-uint32_t sub_catch_up(struct sub *sub, uint32_t max)
+static uint32_t read_log(struct sub *sub, uint32_t max)
 {
     struct hub *h = sub->owner->hub;
     const struct log_source *source = sub->channel->log.source;
@@ -172,7 +173,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
     h->ops.log_lock(h->ops.ctx, q.group);
     bool readable = h->ops.readable(h->ops.ctx);
-    if (readable && sub->conflated && q.newest_only) q.seq = conflate_skip(source, &q);
+    if (readable && sub->owed.conflated && q.newest_only) q.seq = conflate_skip(source, &q);
     enum log_verdict verdict = readable ? source->ops->locate(source, &q, &span) : LOG_RETRY;
     struct log_range next = {
         .epoch = span.pos.epoch, .after = span.next, .last = UINT64_MAX, .count_max = max};
@@ -182,17 +183,32 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     h->ops.log_unlock(h->ops.ctx, q.group);
     if (q.seq > sub->seq) counter_add(&h->counters, COUNTER_CONFLATED, 1);
     if (verdict != LOG_MOVED && span.next > sub->seq) {
-        sub_drop_pager(sub);
+        sub_set_state(sub, CURSOR_LOG);
         sub_skip_to(sub, sub->epoch, span.next);
     }
     if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
     switch (verdict) {
-    case LOG_HELD: sub_drop_pager(sub); return send_logged(sub, &span.pos, msgs, count);
+    case LOG_HELD: sub_set_state(sub, CURSOR_LOG); return send_logged(sub, &span.pos, msgs, count);
     case LOG_FETCH_FIRST: return catch_up_from_source(sub, max);
     case LOG_MOVED: follow_move(sub, &span); return 1;
     case LOG_GAP: lose(sub, gap_before_newest(sub, &span)); return 1;
-    case LOG_RETRY: sub->behind = false; return 1; /* a resync follows when the log is known */
-    case LOG_SYNC_FIRST: break;                    /* a cursor that has been placed needs none */
+    case LOG_RETRY:
+        sub_set_state(sub, CURSOR_LIVE);
+        return 1;               /* a resync follows when the log is known */
+    case LOG_SYNC_FIRST: break; /* a cursor that has been placed needs none */
     }
     DUN_UNREACHABLE();
+}
+
+uint32_t sub_catch_up(struct sub *sub, uint32_t max)
+{
+    DUN_ASSERT(sub->state == CURSOR_VALUES || sub->state == CURSOR_PAGES ||
+               sub->state == CURSOR_LOG);
+    DUN_ASSERT(max != 0 && !pager_waits(sub->extra->pager));
+    if (sub->state == CURSOR_VALUES) return round_catch_up(sub, max);
+    if (sub->state == CURSOR_PAGES || !sub->owed.batches) return read_log(sub, max);
+    if (!sub->channel->is_part) return round_catch_up(sub, max);
+    /* A part has no round to fall back on. Where its log fails, it goes on like any cursor of a feed. */
+    uint32_t spent = round_plan_part(sub);
+    return spent + (sub->state == CURSOR_VALUES ? 1 : read_log(sub, 1));
 }

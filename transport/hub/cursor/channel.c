@@ -56,7 +56,7 @@ static void refuse_channel(struct hub *h, const struct hub_channel *c)
         struct dun_slice own_name = dun_slice(
             memcpy(own_text, sub->channel->name, sub->channel->name_len), sub->channel->name_len);
         counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
-        if (s->phase == SESSION_OPEN && !sub->started)
+        if (s->phase == SESSION_OPEN && sub->state == CURSOR_PLACING)
             s->proto->started(s, sub, &(struct sub_start){.err = DUN_E_FULL, .delayed = true});
         else if (s->phase == SESSION_OPEN && s->proto->restart != NULL)
             s->proto->restart(s, sub);
@@ -147,7 +147,7 @@ static void end_opening(struct hub *h, struct opening *o)
 static void wake_cursors(const struct hub_channel *c)
 {
     for (const struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
-        if (sub->behind) hub_lag(sub->owner);
+        if (sub_is_behind(sub)) hub_lag(sub->owner);
 }
 
 static void on_opened(struct waiter *w, bool ok, const struct log_page *page)
@@ -198,7 +198,7 @@ static bool charge_any_subscriber(struct hub_channel *c)
 static void compare_all(const struct hub_channel *c)
 {
     for (struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
-        if (sub->started) sub_fall_behind(sub);
+        sub_fall_behind(sub);
 }
 
 /* Binds the channels of @old to their present source. If @old is NULL, binds all, which the node has
@@ -223,7 +223,7 @@ static void bind_channels_again(struct hub *h, const struct log_source *old)
             open_log(h, c);
         else
             hub_note_channel(&refused, c);
-        if (hub_namespace_is_tree(c->ns) || c->is_part) compare_all(c);
+        if (c->has_rounds) compare_all(c);
         wake_cursors(c);
     }
     for (const struct hub_channel *c; (c = hub_pop_noted(h, &refused)) != NULL;)
@@ -280,6 +280,7 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
                               .has_parts = !hub_namespace_is_tree(ns) &&
                                            hub_is_pattern(ns, channel) && !part_is_name(channel),
                               .is_part = part_is_name(channel)};
+    c->has_rounds = hub_namespace_is_tree(ns) || c->is_part;
     memcpy(c->name, channel.data, channel.len);
     if (!charge_channel(s, c)) {
         counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
@@ -342,6 +343,7 @@ void hub_channel_check(const struct hub *h)
         bool joins = false;
         DUN_LIST_EACH (sub, &c->subs, const struct sub, in_channel) {
             DUN_ASSERT(sub->channel == c);
+            sub_check(sub);
             DUN_ASSERT(sub->joins || !joins); /* see sub_first_with_joins() */
             joins = sub->joins;
             count++;

@@ -20,42 +20,55 @@ struct sub_extra {
     struct dun_blob *data;      /* JSON for the answer to its subscribe; likewise */
 };
 
+/* Where the next message of a subscription comes from. sub.c has the table of legal moves. */
+enum cursor_state {
+    CURSOR_PLACING, /* its subscribe has no reply yet */
+    CURSOR_VALUES,  /* it sends a round or a batch (round.h) */
+    CURSOR_PAGES,   /* it sends what the upstream has returned (backfill.h) */
+    CURSOR_LOG,     /* it reads the log in memory */
+    CURSOR_LIVE,    /* it takes each commit */
+    CURSOR_PARTS    /* it reads no log, because its parts do (parts.h) */
+};
+
+/* What a subscription is owed. This is settled before its reply, and a reload does not change it. */
+struct sub_owed {
+    bool numbers : 1; /* its messages bear their positions */
+    bool gaps : 1;    /* it is told when it misses messages */
+    bool
+        restart : 1; /* a loss ends it, and its next subscribe tells the gap and brings the values */
+    bool conflated : 1; /* only the newest message of each channel; see conflate.h */
+    bool batches : 1;   /* it is conflated, and its log may have many channels; see round.h */
+    bool newest : 1;    /* after an absence, the newest message makes up for the others */
+    bool value : 1;     /* after a gap, it gets the newest message, which is the channel's state */
+};
+
 struct sub {
     struct dun_slist_node in_session;
     struct session *owner;
     struct hub_channel *channel;
     struct dun_list_node in_channel;
-    uint64_t seq, epoch; /* the cursor, with `based` and `behind`; only the hub writes it */
+    uint64_t seq, epoch; /* the cursor, with `state` and `based` */
     uint64_t tag;        /* the protocol's own */
     /* Never NULL: subscriptions without their own share an empty one. */
     union {
         const struct sub_extra *extra;
         struct sub_extra *own_extra;
     };
+    uint8_t state; /* enum cursor_state; only sub_set_state() writes it */
+    struct sub_owed owed;
     bool recoverable : 1, positioned : 1;
-    bool numbered : 1; /* its messages bear their positions; a reload does not change that */
-    bool resumed : 1;  /* it came with a position, so it is told of gaps even if not positioned */
     bool based : 1; /* the client has the message at seq, so the next one may be told as a change */
-    bool behind : 1;  /* the log has more for it */
-    bool started : 1; /* sub_start() has placed its cursor */
     bool listed : 1,
-        announced : 1;  /* others see it in presence; they are told of its join and leave */
-    bool conflated : 1; /* it is owed only the newest message; see conflate.h */
-    bool had_turn : 1;  /* conflated, and it has caught up in the present rotation; see hub.c */
-    bool paused : 1;    /* may_send() has refused a message; see sub_wake() */
-    bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
+        announced : 1; /* others see it in presence; they are told of its join and leave */
+    bool had_turn : 1; /* conflated, and it has caught up in the present rotation; see pump.c */
+    bool paused : 1;   /* may_send() has refused a message; see sub_wake() */
+    bool joins : 1;    /* it gets joins and leaves of others; fixed by sub_create() */
 };
-
-/* Is the subscriber told when it misses messages? */
-static inline bool sub_gets_gaps(const struct sub *sub)
-{
-    return sub->positioned || sub->resumed;
-}
 
 /* The client of a plain subscription knows no positions. Its cursor counts all the same, to notice a loss. */
 static inline bool sub_is_plain(const struct sub *sub)
 {
-    return !sub_gets_gaps(sub) && !sub->numbered;
+    return !sub->owed.gaps && !sub->owed.numbers;
 }
 
 /* The subscriptions of a channel. @c may be NULL. */
@@ -88,17 +101,14 @@ static inline struct sub *sub_next_with_joins(const struct sub *sub)
  * Not with a filter, which the newest may not pass. */
 static inline bool sub_needs_only_newest(const struct sub *sub)
 {
-    if (sub->channel->is_part) return false; /* its messages are of many channels */
-    return sub->conflated ||
-           (sub->channel->ns->force_recovery_mode != 0 && sub->extra->filter == NULL);
+    return sub->owed.newest && sub->extra->filter == NULL;
 }
 
 /* Returns the seq after which @sub goes on when it has lost its place in the log at @pos. Where the
  * newest message is the channel's state, that is before this message, unless it is known to be gone. */
 static inline uint64_t sub_after_gap(const struct sub *sub, const struct store_position *pos)
 {
-    const struct hub_channel *c = sub->channel;
-    bool is_state = (c->ns->last_value || sub->conflated) && !c->log.source->sparse;
+    bool is_state = sub->owed.value && !sub->channel->log.source->sparse;
     return is_state && (pos->first_seq <= pos->seq || pos->partial) ? pos->seq - 1 : log_end(pos);
 }
 
@@ -110,16 +120,19 @@ bool sub_any_behind(const struct session *s);
  * subscription may be gone afterwards. */
 uint32_t sub_catch_up(struct sub *sub, uint32_t max);
 
-/* The log may have more for @sub than it was offered. */
+/* Frees the pager, unless @next has one. */
+void sub_set_state(struct sub *sub, enum cursor_state next);
+void sub_check(const struct sub *sub); /* asserts that its other fields agree with its state */
+/* The log may have more for @sub than it was offered. A cursor that is being placed finds that itself. */
 void sub_fall_behind(struct sub *sub);
 
-/* ---- for resume*.c and round.c ---- */
+/* ---- for this folder ---- */
 
 struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
 /* Gives @whole, whose struct parts has room, a cursor in the log @name. Fails as sub_create(). */
 bool sub_add_part(struct sub *whole, struct dun_slice name);
-void sub_unpark(struct sub *sub); /* frees sub->extra->parked, if it is set */
-void sub_drop_pager(struct sub *sub);
+void sub_unpark(struct sub *sub);     /* frees sub->extra->parked, if it is set */
+void sub_drop_pager(struct sub *sub); /* only while it is being placed */
 /* Its pager has got a page, or has failed. Lets its subscribe or its cursor go on, which may end it. */
 void sub_paged(struct sub *sub);
 void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none of it is set */

@@ -25,6 +25,8 @@ static void send_live(struct sub *sub, struct store_msg *m, struct hub_encoded *
 {
     const struct hub_encoding *by = sub_encoding(sub);
     const struct store_msg *last = sub->channel->last;
+    DUN_ASSERT(sub->state == CURSOR_LIVE || sub_is_plain(sub));
+    DUN_ASSERT(m->seq > sub->seq || m->epoch != sub->epoch);
     if (!send_passes_filter(sub, m, encoded)) {
         sub_skip_to(sub, m->epoch, m->seq);
         return;
@@ -32,7 +34,7 @@ static void send_live(struct sub *sub, struct store_msg *m, struct hub_encoded *
     if (by->changes != NULL && sub->based && last != NULL && last->seq == m->prev_seq &&
         last->epoch == m->epoch && sub->seq == last->seq)
         by = by->changes;
-    if (!send_encoded(sub, m, m->epoch, by, hub_encoded(encoded, by, sub->numbered)))
+    if (!send_encoded(sub, m, m->epoch, by, hub_encoded(encoded, by, sub->owed.numbers)))
         session_close(sub->owner, HUB_CLOSE_UNSUITED);
 }
 
@@ -63,11 +65,10 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
     const struct session *s = sub->owner;
     const struct sub_extra *x = sub->extra;
     const struct hub_encoding *by = sub_encoding(sub);
-    if (x->parked != NULL || x->pager != NULL || x->filter != NULL || x->parts != NULL ||
-        sub->conflated || s->proto->may_send != NULL)
+    if (x->filter != NULL || x->parts != NULL || sub->owed.conflated || s->proto->may_send != NULL)
         return false;
     if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
-    return !sub->behind && sub->epoch == first->epoch && first->prev_seq <= sub->seq &&
+    return sub->state == CURSOR_LIVE && sub->epoch == first->epoch && first->prev_seq <= sub->seq &&
            sub->seq < first->seq;
 }
 
@@ -81,7 +82,7 @@ static struct dun_blob *encode_run(const struct sub *sub, struct store_msg *cons
     size_t empty = b.len;
     for (uint32_t i = 0; i < count; i++) {
         size_t before = b.len;
-        by->message(by, run[i], NULL, run[i]->epoch, sub->numbered, &b);
+        by->message(by, run[i], NULL, run[i]->epoch, sub->owed.numbers, &b);
         sub->owner->hub->encoded++;
         if (b.len > before) continue;
         b.len = empty;
@@ -94,7 +95,7 @@ static bool send_run(struct sub *sub, struct store_msg *const *run, uint32_t cou
                      struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
-    struct dun_blob **blob = hub_encoded(encoded, sub_encoding(sub), sub->numbered);
+    struct dun_blob **blob = hub_encoded(encoded, sub_encoding(sub), sub->owed.numbers);
     if (*blob == NULL) *blob = encode_run(sub, run, count);
     uint32_t len = (*blob)->len;
     if (len == 0 || s->out_bytes + len > session_out_room(s, SEND_SOFT_MAX)) return false;
@@ -153,13 +154,12 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
         offer_unlogged(sub, m, encoded);
         return;
     }
-    if (backfill_of(sub) != NULL) backfill_offer(backfill_of(sub), m);
-    if (sub->extra->pager != NULL) sub->extra->pager->news = true;
+    if (sub->state == CURSOR_PAGES) backfill_offer(backfill_of(sub), m);
+    if (sub->state == CURSOR_VALUES) sub->extra->pager->news = true;
     /* A client that gets no gaps knows of no epochs, so only the seqs have to adjoin. No log keeps @m
      * for a plain cursor, so that takes it even if it has yet to compare with the log. */
-    bool follows =
-        !sub_gets_gaps(sub) && m->prev_seq == sub->seq && !sub->channel->log.source->sparse;
-    if (sub->behind && !(follows && sub_is_plain(sub))) return;
+    bool follows = !sub->owed.gaps && m->prev_seq == sub->seq && !sub->channel->log.source->sparse;
+    if (sub->state != CURSOR_LIVE && !(follows && sub_is_plain(sub))) return;
     if (m->epoch == sub->epoch && m->seq <= sub->seq) return;
     if (sub_is_plain(sub)) {
         offer_plain(sub, m, encoded);
@@ -168,12 +168,13 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
     bool adjoins = m->prev_seq <= sub->seq ||
                    (m->prev_guessed && !hub_log_has_skipped(s->hub, &sub->channel->log));
-    adjoins |= sub->conflated && !log_is_hole(m) && !m->is_alias; /* a pattern has other channels */
+    adjoins |=
+        sub->owed.conflated && !log_is_hole(m) && !m->is_alias; /* a pattern has other channels */
     bool next = (follows || (m->epoch == sub->epoch && adjoins)) && !log_is_hole(m);
     uint32_t max = sub->channel->history ? send_room(sub) : room_without_history(s);
     bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);
     room = next && room && send_protocol_admits(sub, m);
-    if (room && !sub->conflated) {
+    if (room && !sub->owed.conflated) {
         send_live(sub, m, encoded);
         return;
     }
@@ -187,14 +188,15 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
 /* An edge's notice (store/msg.h), which may end the subscription. */
 static void sub_take_notice(struct sub *sub, const struct store_msg *notice)
 {
-    DUN_ASSERT(sub->started && store_msg_is_notice(notice));
+    DUN_ASSERT(store_msg_is_notice(notice));
+    if (sub->state == CURSOR_PLACING) return;
     if (notice->kind == STORE_MSG_MISSED) {
         if (!sub->owner->quiet) sub_interrupt(sub, HUB_GAP_EXPIRED);
         return;
     }
     if (notice->kind == STORE_MSG_PASSED) {
-        if (!sub->behind && sub->epoch == notice->epoch && sub->seq >= notice->prev_seq &&
-            sub->seq < notice->passed_seq)
+        if (sub->state == CURSOR_LIVE && sub->epoch == notice->epoch &&
+            sub->seq >= notice->prev_seq && sub->seq < notice->passed_seq)
             sub_skip_to(sub, sub->epoch, notice->passed_seq);
         return;
     }
@@ -205,7 +207,7 @@ static void sub_take_notice(struct sub *sub, const struct store_msg *notice)
     bool may_have_moved =
         sub->channel->log.source->fed && !sub_is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
     if (same_epoch && !skips && !may_have_moved) return;
-    if (!same_epoch && sub_is_plain(sub) && !sub->behind && (sparse || !skips))
+    if (!same_epoch && sub_is_plain(sub) && sub->state == CURSOR_LIVE && (sparse || !skips))
         sub_skip_to(sub, notice->epoch, notice->prev_seq);
     else
         sub_fall_behind(sub);
@@ -218,7 +220,7 @@ static void offer_to_each(struct hub_channel *c, struct store_msg *m)
     struct hub_encoded encoded = {0};
     /* An offer may end this subscription, never another. */
     DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
-        if (sub->extra->parked == NULL) sub_offer(sub, m, &encoded);
+        if (sub->state != CURSOR_PLACING) sub_offer(sub, m, &encoded);
     hub_encoded_deinit(&encoded);
 }
 
@@ -274,15 +276,14 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
     if (c == NULL || c->has_parts) return 1; /* a key may look like a wildcard */
     if (store_msg_is_notice(msgs[0])) {
         DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
-            if (sub->started) sub_take_notice(sub, msgs[0]);
+            sub_take_notice(sub, msgs[0]);
         return 1;
     }
     uint64_t interval_ms = c->ns->conflation_ms;
     bool timed = interval_ms > HUB_CONFLATION_SLOW && c->history && moves_cursor(msgs[0]);
     if (timed && conflate_holds(&h->conflation, c, (uint32_t)(c->ns - h->options->namespaces),
                                 interval_ms, h->now_us)) {
-        if (hub_namespace_is_tree(c->ns) || c->is_part)
-            collector_add(h, conflate_collector(&h->conflation, c), msgs[0]);
+        if (c->has_rounds) collector_add(h, conflate_collector(&h->conflation, c), msgs[0]);
         return 1;
     }
     uint32_t n = timed || c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(msgs, count);
@@ -314,8 +315,7 @@ static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_a
         /* An edge may learn that a key was in another partition before it has the next message. */
         bool at_end = sub->seq == span.pos.seq && sub->seq >= span.pos.moved_seq;
         bool level = offered_all ? sub->seq >= span.read_from : at_end;
-        if (sub->extra->parked != NULL || (sub->epoch == span.pos.epoch && level)) continue;
-        sub_fall_behind(sub);
+        if (sub->epoch != span.pos.epoch || !level) sub_fall_behind(sub);
     }
 }
 
@@ -366,5 +366,5 @@ void hub_missed(struct hub *h, const struct store_missed *missed)
             hub_note_channel(&names, c);
     for (struct hub_channel *c; (c = hub_pop_noted(h, &names)) != NULL;)
         DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
-            if (sub->started) sub_take_notice(sub, &notice);
+            sub_take_notice(sub, &notice);
 }

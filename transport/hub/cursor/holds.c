@@ -26,7 +26,7 @@ static void visit_bucket(struct hub *h, size_t bucket, const bool groups[DUN_GRO
         /* No resync follows if a channel that got no hold in time loses its position. */
         for (struct sub *sub = sub_first_in(c); sub != NULL && epoch != 0;
              sub = sub_next_in_channel(sub))
-            if (sub->started && sub->epoch != epoch) sub_fall_behind(sub);
+            if (sub->epoch != epoch) sub_fall_behind(sub);
     }
 }
 

@@ -50,7 +50,7 @@ uint64_t sub_write_position(const struct sub *sub, struct dun_buf *out)
     }
     write_epoch(p, out);
     /* The last value of a round gives the whole its first offset; see round.h. */
-    return sub->extra->pager != NULL && sub->seq == 0 ? 0 : parts_sum(p);
+    return sub->state == CURSOR_VALUES && sub->seq == 0 ? 0 : parts_sum(p);
 }
 
 size_t sub_position_excess(const struct sub *sub)

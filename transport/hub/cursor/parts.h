@@ -5,8 +5,7 @@
  * lists the seqs and goes with each message, and the offset is their sum.
  * (1) A position counts only if its sum is right. Some SDKs keep the first epoch that they are given.
  * (2) With one partition the text has 0 in place of the seq. It never changes, so every SDK resumes. It is
- *     still no plain epoch, which a peer without allow_wildcards would resume as the position of a key.
- * (3) The whole is always `behind`, so that no message is offered to it. */
+ *     still no plain epoch, which a peer without allow_wildcards would resume as the position of a key. */
 #ifndef DUN_TRANSPORT_HUB_CURSOR_PARTS_H
 #define DUN_TRANSPORT_HUB_CURSOR_PARTS_H
 

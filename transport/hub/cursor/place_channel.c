@@ -9,7 +9,7 @@
  * (3) One page of messages from the edge's voter, if the reply depends on it.
  * (4) The first step of a backfill (backfill.h). It shows whether Kafka or the voter still has the
  *     messages after the position. The cursor requests the later steps.
- * In cache mode (force_recovery_mode, or conflation), a client recovers only the newest message. That
+ * In cache mode (sub_owed.newest), a client recovers only the newest message. That
  * mode is unrelated to an edge's cache. */
 #include "base/assert.h"
 #include "store/feed_rules.h"
@@ -149,11 +149,6 @@ struct attempt {
     struct sub_start st; /* the reply so far */
 };
 
-static bool in_cache_mode(const struct sub *sub)
-{
-    return !sub->channel->is_part && (sub->conflated || sub->channel->ns->force_recovery_mode != 0);
-}
-
 static void locate(struct attempt *a)
 {
     const struct log_source *source = a->sb->sub->channel->log.source;
@@ -179,7 +174,7 @@ static bool needs_page(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
     if (a->span.loss == LOG_NO_LOSS) return true;
-    if (in_cache_mode(sub)) return false;
+    if (sub->owed.newest) return false;
     return a->span.loss != LOG_TRIMMED ||
            (a->span.pos.partial && sub->recoverable && backfill_of(sub) == NULL);
 }
@@ -214,7 +209,7 @@ static void withhold(struct attempt *a)
     if (st->recovered && st->from >= end) return;
     uint64_t from = st->recovered ? a->query.seq + 1 : st->gap.from;
     enum hub_gap why = st->recovered ? HUB_GAP_EXPIRED : st->gap.reason;
-    if (!sub->numbered)
+    if (!sub->owed.numbers)
         /* The channel no longer supports positions, so report the client's epoch as changed. */
         why = HUB_GAP_EPOCH_CHANGED;
     if (sub->channel->history) why = HUB_GAP_NOT_ALLOWED;
@@ -241,12 +236,12 @@ static enum subscribe_step recover(struct attempt *a)
     if (a->verdict == LOG_FETCH_FIRST && needs_page(a)) return STEP_PAGE;
     reply_by_verdict(a);
     enum subscribe_step step =
-        sub->recoverable && in_cache_mode(sub) ? reply_newest_only(a) : STEP_REPLY;
+        sub->recoverable && sub->owed.newest ? reply_newest_only(a) : STEP_REPLY;
     if (step != STEP_REPLY) return step;
     if (!sub->recoverable) withhold(a);
     /* In cache mode, do not skip what this peer has yet to read of a feed: the newest message may
      * be there. */
-    a->st.top = in_cache_mode(sub) ? a->span.pos.seq : log_end(&a->span.pos);
+    a->st.top = sub->owed.newest ? a->span.pos.seq : log_end(&a->span.pos);
     if (!a->st.recovered && a->st.gap.reason != HUB_GAP_UNREADABLE) go_on_after_gap(a);
     return STEP_REPLY;
 }
@@ -289,7 +284,7 @@ static bool needs_backfill(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
     return a->verdict == LOG_FETCH_FIRST && a->span.loss == LOG_TRIMMED && sub->recoverable &&
-           (!in_cache_mode(sub) || a->sb->asked.epoch.len > 0);
+           (!sub->owed.newest || a->sb->asked.epoch.len > 0);
 }
 
 /* Updates @st with the result of the backfill's first step, which confirms, narrows or removes the
@@ -352,7 +347,7 @@ static struct log_range page_for(const struct attempt *a)
     const struct log_query *q = &a->sb->query;
     struct log_range range = {
         .epoch = a->span.pos.epoch, .last = a->span.pos.first_seq - 1, .bytes_max = PAGE_BYTES_MAX};
-    if (!a->sb->asked.recover || in_cache_mode(sub)) {
+    if (!a->sb->asked.recover || sub->owed.newest) {
         range.newest = true;
         range.count_max = reply_newest_depth(sub);
     } else if (a->span.loss == LOG_OTHER_EPOCH) {
@@ -377,12 +372,11 @@ static void take_position(struct subscribe *sb)
      * position, and send a position with each message, even in a channel without history. This
      * works because the store numbers the messages of every channel. */
     bool has_epoch = r->recover && sub_epoch_parse(r->epoch, &epoch);
-    sub->resumed =
-        has_epoch && source->ops->exists(source, sb->query.channel, &positions) && positions;
-    if (sub->resumed) sub->numbered = true;
-    r->recover = has_epoch || (r->recover && sub->numbered);
-    sb->query.has_position = r->recover && sub->numbered && (has_epoch || r->epoch.len == 0);
-    if (has_epoch && sub->numbered)
+    if (has_epoch && source->ops->exists(source, sb->query.channel, &positions) && positions)
+        sub->owed.gaps = sub->owed.numbers = true;
+    r->recover = has_epoch || (r->recover && sub->owed.numbers);
+    sb->query.has_position = r->recover && sub->owed.numbers && (has_epoch || r->epoch.len == 0);
+    if (has_epoch && sub->owed.numbers)
         sb->query.epoch = epoch != 0 ? epoch : UINT64_MAX; /* in a query, 0 would match any epoch */
 }
 
@@ -403,7 +397,7 @@ enum subscribe_step place_channel(struct subscribe *sb, const struct log_page *p
     }
     sb->query.group = sub->channel->log.group;
     /* A client without a position may have seen a newer value at another peer. */
-    sb->query.needs_current = sb->asked.recover ? sub->recoverable && in_cache_mode(sub)
+    sb->query.needs_current = sb->asked.recover ? sub->recoverable && sub->owed.newest
                                                 : hub_namespace_has_values(sub->channel->ns);
     sb->query.newest_only = sub_needs_only_newest(sub);
     struct attempt a = {.sb = sb, .query = sb->query};

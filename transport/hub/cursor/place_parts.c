@@ -113,7 +113,6 @@ static bool create_parts(struct sub *whole, const struct part_layout *layout)
     sub_extra(whole)->parts = p;
     for (; part.index < layout->count; part.index++)
         if (!sub_add_part(whole, part_name(&part, name))) return false;
-    whole->conflated = false; /* its parts are */
     return true;
 }
 
@@ -168,8 +167,7 @@ static enum subscribe_step begin(struct subscribe *sb)
     const struct hub_feeds *f = whole->owner->hub->ops.feeds;
     struct part layout = {.pattern = sb->query.channel, .is_layout = true};
     if (sb->asked.recover) parts_read_position(sb->asked.epoch, sb->asked.seq, &p->position);
-    whole->resumed = p->position.epoch != 0;
-    whole->behind = true;
+    whole->owed.gaps |= p->position.epoch != 0;
     if (whole->channel->log.source->standalone) {
         (void)f->layout(f->ctx, layout.pattern, &p->layout); /* access_decide() has checked it */
         return take_layout(sb);

@@ -68,7 +68,7 @@ static enum subscribe_step go_on(struct subscribe *sb, bool missed)
     struct sub *sub = sb->sub;
     if (missed && !sub->recoverable)
         return tell_gap(sb, HUB_GAP_NOT_ALLOWED, sb->query.seq + 1, sb->reply.top);
-    if (sub->conflated) { /* it may have left another peer in the middle of a round */
+    if (sub->owed.conflated) { /* it may have left another peer in the middle of a round */
         sub_drop_pager(sub);
         round_set_floor(sub, sb->floor);
     }
@@ -99,7 +99,7 @@ static enum subscribe_step begin_walk(struct subscribe *sb)
                                    .last = sb->reply.top,
                                    .from_source = true,
                                    .round = LOG_ROUND_NEWEST};
-    return sb->sub->conflated && sb->sub->recoverable ? STEP_PAGE : STEP_BACKFILL;
+    return sb->sub->owed.conflated && sb->sub->recoverable ? STEP_PAGE : STEP_BACKFILL;
 }
 
 /* Returns the verdict on the client's position, and sets *@missed if the log has a message after it. */
@@ -169,7 +169,7 @@ static void begin(struct subscribe *sb)
     sb->query.has_position = has_epoch || (r->recover && r->epoch.len == 0);
     sb->query.epoch = has_epoch && epoch == 0 ? UINT64_MAX : epoch; /* 0 would match any */
     sb->query.needs_current = rules_round_needs_barrier();
-    sub->resumed = has_epoch;
+    sub->owed.gaps |= has_epoch;
     /* No hub_resync() follows a snapshot that the peer has read from its disk at its start. */
     if (!hub_log_has_skipped(sub->owner->hub, &sub->channel->log)) return;
     bool groups[DUN_GROUPS_MAX] = {0};

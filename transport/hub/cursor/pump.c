@@ -3,13 +3,12 @@
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/parts.h"
-#include "transport/hub/cursor/round.h"
 
 enum { WALK_BUDGET = 2048 /* the work of walks through trees in one call of hub_pump() */ };
 
 static bool is_ready(const struct sub *sub)
 {
-    return sub->behind && !sub->channel->opening && !pager_waits(sub->extra->pager) &&
+    return sub_is_behind(sub) && !sub->channel->opening && !pager_waits(sub->extra->pager) &&
            !(sub->channel->history && flow_holds(sub->owner));
 }
 
@@ -18,8 +17,8 @@ static struct sub *ready_cursor(struct sub *sub, uint32_t *turn)
 {
     const struct parts *p = sub->extra->parts;
     if (sub->paused) return NULL;
-    if (!sub->channel->has_parts || sub->extra->pager != NULL) return is_ready(sub) ? sub : NULL;
-    for (uint32_t i = 0; sub->started && i < p->count; i++) {
+    if (sub->state != CURSOR_PARTS) return is_ready(sub) ? sub : NULL;
+    for (uint32_t i = 0; i < p->count; i++) {
         *turn = (p->turn + i) % p->count;
         if (is_ready(p->at[*turn])) return p->at[*turn];
     }
@@ -37,8 +36,9 @@ static uint32_t catch_up(struct sub *sub, uint32_t max)
 {
     uint32_t turn = 0;
     struct sub *cursor = ready_cursor(sub, &turn);
+    DUN_ASSERT(cursor != NULL);
     if (cursor != sub) sub->extra->parts->turn = turn + 1;
-    return round_serves(cursor) ? round_catch_up(cursor, max) : sub_catch_up(cursor, max);
+    return sub_catch_up(cursor, max);
 }
 
 /* A slow link may have room for only some of a client's conflated channels before the same ones are
@@ -47,7 +47,7 @@ static void begin_rotation_if_due(struct session *s)
 {
     bool any = false;
     for (struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
-        if (sub->conflated && !sub->had_turn && can_catch_up(sub)) return;
+        if (sub->owed.conflated && !sub->had_turn && can_catch_up(sub)) return;
         any |= sub->had_turn;
     }
     for (struct sub *sub = sub_first(s); sub != NULL && any; sub = sub_next(sub))

@@ -49,6 +49,7 @@ static struct round *get_round(struct sub *sub)
     struct round *r = round_of(sub);
     DUN_ASSERT(r != NULL);
     r->sub = sub;
+    if (!sub_is_placing(sub)) sub_set_state(sub, CURSOR_VALUES);
     return r;
 }
 
@@ -145,6 +146,7 @@ static void hold(struct round *r, struct store_msg *m)
 static bool take_page(struct round *r, const struct log_page *page)
 {
     const struct store_position *pos = &page->position;
+    DUN_ASSERT(r->kind != LOG_NO_ROUND && r->pager.pages == NULL);
     if (pos->epoch == 0) return false;
     if (pos->epoch != r->epoch)
         r->loss = HUB_GAP_EPOCH_CHANGED;
@@ -192,6 +194,7 @@ bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
 enum round_start round_start_of(const struct sub *sub)
 {
     const struct round *r = round_of(sub);
+    DUN_ASSERT(r != NULL && sub_is_placing(sub));
     if (r->loss != HUB_GAP_NONE) return ROUND_FAILED;
     return r->pager.held != NULL ? ROUND_HAS_VALUES : r->more ? ROUND_FAILED : ROUND_EMPTY;
 }
@@ -218,23 +221,25 @@ static void release_idle_parts(const struct parts *p)
         struct sub *part = p->at[i];
         struct log_query q = sub_query(part);
         struct log_span span;
-        part->behind =
-            hub_log_locate(part->owner->hub, &part->channel->log, &q, &span) != LOG_HELD ||
-            span.next < span.pos.seq;
+        if (hub_log_locate(part->owner->hub, &part->channel->log, &q, &span) == LOG_HELD &&
+            span.next >= span.pos.seq)
+            sub_set_state(part, CURSOR_LIVE);
     }
 }
 
 static void finish_round(struct round *r)
 {
     struct sub *sub = r->sub;
+    DUN_ASSERT(!r->more && r->loss == HUB_GAP_NONE);
     if (r->kind == LOG_ROUND_VALUES) counter_add(&sub->owner->hub->counters, COUNTER_ROUNDS, 1);
     sub_skip_to(sub, r->epoch, r->top);
-    if (parts_of(r) != NULL) release_idle_parts(parts_of(r));
     drop_pages(r);
     replace(&r->pager.visited, NULL);
     replace(&r->pager.held, NULL);
     r->kind = LOG_NO_ROUND;
-    if (!sub->conflated) sub_drop_pager(sub);
+    if (sub->owed.conflated) return; /* it still needs the floor */
+    sub_set_state(sub, parts_of(r) != NULL ? CURSOR_PARTS : CURSOR_LOG);
+    if (sub->state == CURSOR_PARTS) release_idle_parts(sub->extra->parts);
 }
 
 static uint32_t send_round(struct round *r, uint32_t max)
@@ -261,6 +266,8 @@ static uint32_t send_round(struct round *r, uint32_t max)
 
 static void take_batch(struct round *r, struct pages *b)
 {
+    DUN_ASSERT(r->kind == LOG_NO_ROUND && r->pager.pages == NULL);
+    DUN_ASSERT(b->from <= r->sub->seq);
     uint32_t low = 0, high = b->count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
@@ -287,8 +294,7 @@ static uint32_t send_batch(struct round *r, uint32_t max)
     }
     if (r->at < b->count) return spent;
     if (!b->emptied) sub_skip_to(sub, b->epoch, b->to);
-    sub->behind = b->emptied || r->pager.news;
-    sub_drop_pager(sub);
+    sub_set_state(sub, b->emptied || r->pager.news ? CURSOR_LOG : CURSOR_LIVE);
     return spent;
 }
 
@@ -339,8 +345,7 @@ static uint32_t plan(struct sub *sub)
     } else if (verdict == LOG_RETRY) {
         pager_retry_later(&r->pager);
     } else if (held && read == 0) {
-        sub->behind = false;
-        sub_drop_pager(sub);
+        sub_set_state(sub, CURSOR_LIVE);
     } else {
         uint64_t end = log_end(&span.pos) > r->floor ? log_end(&span.pos) : r->floor;
         counter_add(&h->counters, COUNTER_CONFLATED, 1);
@@ -380,34 +385,27 @@ static uint32_t collect_part(struct sub *part, struct collector **collector, boo
     return total;
 }
 
-/* As plan(), for a conflated part. Where its log fails, it goes on like any cursor of a feed. */
-static uint32_t plan_part(struct sub *part, uint32_t max)
+/* ---- for the cursor ---- */
+
+uint32_t round_plan_part(struct sub *part)
 {
-    struct hub *h = part->owner->hub;
     struct collector *collector = NULL;
     bool rest = false;
-    uint32_t read = part->extra->pager == NULL ? collect_part(part, &collector, &rest) : 0;
-    struct pages *b = collector_finish(h, &collector);
-    if (b == NULL || b->from > part->seq) {
+    DUN_ASSERT(part->state == CURSOR_LOG);
+    uint32_t read = collect_part(part, &collector, &rest);
+    struct pages *b = collector_finish(part->owner->hub, &collector);
+    if (b != NULL && b->from <= part->seq) {
+        take_batch(get_round(part), b);
+        part->extra->pager->news = rest;
+    } else {
         pages_unref(b);
-        return read / READS_PER_UNIT + sub_catch_up(part, part->extra->pager == NULL ? 1 : max);
     }
-    take_batch(get_round(part), b);
-    part->extra->pager->news = rest;
-    return 1 + read / READS_PER_UNIT;
+    return read / READS_PER_UNIT;
 }
-
-/* ---- for the cursor ---- */
 
 void round_set_floor(struct sub *sub, uint64_t seq)
 {
     get_round(sub)->floor = seq;
-}
-
-bool round_serves(const struct sub *sub)
-{
-    return round_of(sub) != NULL ||
-           (sub->conflated && (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part));
 }
 
 bool sub_is_in_round(const struct sub *sub)
@@ -418,7 +416,7 @@ bool sub_is_in_round(const struct sub *sub)
 uint32_t round_catch_up(struct sub *sub, uint32_t max)
 {
     struct round *r = round_of(sub);
-    if (r == NULL && sub->channel->is_part) return plan_part(sub, max);
+    DUN_ASSERT(r != NULL || (sub->state == CURSOR_LOG && sub->owed.batches));
     if (r == NULL || (r->kind == LOG_NO_ROUND && r->pager.pages == NULL)) return plan(sub);
     if (r->loss != HUB_GAP_NONE) {
         sub_interrupt(sub, r->loss);
@@ -432,8 +430,8 @@ void round_offer_batch(struct hub_channel *c, struct pages *b)
 {
     DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
         bool in_epoch = sub->epoch == b->epoch;
-        if (sub->extra->parked != NULL || (in_epoch && sub->seq >= b->to)) continue;
-        bool takes = !sub->behind && in_epoch && b->from <= sub->seq;
+        if (in_epoch && sub->seq >= b->to) continue;
+        bool takes = sub->state == CURSOR_LIVE && in_epoch && b->from <= sub->seq;
         sub_fall_behind(sub);
         if (!takes) continue;
         b->refs++;

@@ -29,9 +29,9 @@ enum round_start { ROUND_FAILED, ROUND_EMPTY, ROUND_HAS_VALUES };
 enum round_start round_start_of(const struct sub *sub);
 /* The client of the conflated @sub may have had messages up to @seq, although its cursor is lower. */
 void round_set_floor(struct sub *sub, uint64_t seq);
-/* Whether a round or a batch, and not the log, has the next messages of @sub. */
-bool round_serves(const struct sub *sub);
-/* As sub_catch_up(), for a subscription that round_serves(). */
+/* Gives the conflated @part a batch, if its log allows that. Returns the work done. */
+uint32_t round_plan_part(struct sub *part);
+/* As sub_catch_up(), for a cursor in CURSOR_VALUES, or a conflated one in a tree. */
 uint32_t round_catch_up(struct sub *sub, uint32_t max);
 /* Gives the subscribers of @c the batch @b, at the end of an interval of conflation. */
 void round_offer_batch(struct hub_channel *c, struct pages *b);

@@ -15,7 +15,7 @@ enum {
 /* The unsent bytes above which the cursor of @sub waits in its log. */
 uint32_t send_room(const struct sub *sub)
 {
-    return session_out_room(sub->owner, sub->conflated ? CONFLATE_UNSENT_MAX : SEND_SOFT_MAX);
+    return session_out_room(sub->owner, sub->owed.conflated ? CONFLATE_UNSENT_MAX : SEND_SOFT_MAX);
 }
 
 /* Without history, a message that waited would be lost. */
@@ -54,7 +54,7 @@ static bool can_advance(const struct sub *sub)
 
 static void advance_cursor(struct sub *sub)
 {
-    if (sub->behind || !can_advance(sub)) return;
+    if (sub->state != CURSOR_LIVE || !can_advance(sub)) return;
     struct log_query q = sub_query(sub);
     struct log_span span;
     bool held = hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span) == LOG_HELD;
@@ -74,7 +74,7 @@ bool sub_advance_idle(struct session *s)
 {
     bool any = false;
     for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
-        if (!can_advance(sub) || !sub->numbered || !sub->started) continue;
+        if (!can_advance(sub) || !sub->owed.numbers || sub->state == CURSOR_PLACING) continue;
         any = true;
         if (sub->extra->parts != NULL)
             advance_parts(sub->extra->parts);
@@ -88,7 +88,7 @@ static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint6
                                const struct hub_encoding *by)
 {
     struct hub *h = sub->owner->hub;
-    const struct large_key key = {m, by, epoch, sub->numbered && m->seq != 0};
+    const struct large_key key = {m, by, epoch, sub->owed.numbers && m->seq != 0};
     struct dun_blob *blob = large_is(m) ? large_find(&h->large, &key) : NULL;
     struct dun_buf b = {0};
     if (blob != NULL) return blob;
@@ -127,6 +127,7 @@ bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
                   const struct hub_encoding *by, struct dun_blob **blob)
 {
     struct session *s = sub->owner;
+    DUN_ASSERT(sub->state != CURSOR_PLACING && sub->state != CURSOR_PARTS);
     if (sub->extra->parts != NULL) encode_for_parts(sub, m, by, blob);
     if (*blob == NULL) *blob = encode(sub, m, epoch, by);
     if ((*blob)->len == 0) return false;
@@ -142,7 +143,7 @@ bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
 uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob)
 {
     bool sent = send_encoded(sub, m, epoch, sub_encoding(sub), blob);
-    sub->had_turn = sub->conflated;
+    sub->had_turn = sub->owed.conflated;
     flow_sent(sub->owner, (*blob)->len);
     return sent ? 1 + (uint32_t)(m->data.len / HUB_PUMP_UNIT) : 0;
 }

@@ -2,7 +2,7 @@
  * Why: the log of the channel is the send queue of every subscriber. A slow one costs no memory,
  * and a resume after a reconnect is the same read as catching up.
  * (1) seq is the last message that was added to the client's output, in epoch.
- * (2) The cursor is placed (resume.c) after the subscription is registered, by this peer's own
+ * (2) The cursor is placed (subscribe.c) after the subscription is registered, by this peer's own
  *     log, so a message that is committed meanwhile is either before the cursor or offered. A
  *     position that the log cannot place waits for a read barrier (wait.h).
  * (3) A channel without history has no log. Its messages wait in the output, up to
@@ -40,7 +40,7 @@ void sub_unpark(struct sub *sub)
     sub_trim_extra(sub);
 }
 
-void sub_drop_pager(struct sub *sub)
+static void free_pager(struct sub *sub)
 {
     if (sub->extra->pager == NULL) return;
     pager_destroy(sub->extra->pager);
@@ -48,8 +48,69 @@ void sub_drop_pager(struct sub *sub)
     sub_trim_extra(sub);
 }
 
+void sub_drop_pager(struct sub *sub)
+{
+    DUN_ASSERT(sub->state == CURSOR_PLACING);
+    free_pager(sub);
+}
+
+/* ---- the state ---- */
+
+#define TO(state) (1U << CURSOR_##state)
+static const uint8_t legal_moves[] = {
+    [CURSOR_PLACING] = TO(VALUES) | TO(PAGES) | TO(LOG) | TO(LIVE) | TO(PARTS),
+    [CURSOR_VALUES] = TO(LOG) | TO(LIVE) | TO(PARTS),
+    /* A part is placed anew if another part has a gap. */
+    [CURSOR_PAGES] = TO(LOG) | TO(LIVE) | TO(PLACING),
+    [CURSOR_LOG] = TO(VALUES) | TO(PAGES) | TO(LIVE) | TO(PLACING),
+    [CURSOR_LIVE] = TO(LOG),
+    [CURSOR_PARTS] = 0,
+};
+#undef TO
+
+void sub_check(const struct sub *sub)
+{
+    const struct hub_pages *pages = &sub->owner->hub->pages;
+    const struct sub_extra *x = sub->extra;
+    const struct pages_budget *budget = x->pager == NULL ? NULL : x->pager->budget;
+    const struct sub *whole = x->parts == NULL ? NULL : x->parts->whole;
+    DUN_ASSERT(!sub->owed.conflated || (sub->owed.numbers && x->filter == NULL));
+    DUN_ASSERT(sub->owed.gaps || !sub->positioned);
+    DUN_ASSERT(sub->owed.conflated || !sub->had_turn);
+    DUN_ASSERT(sub->channel->is_part == (whole != NULL && whole != sub));
+    if (sub->state == CURSOR_PLACING) {
+        DUN_ASSERT(whole == NULL || whole->state == CURSOR_PLACING);
+        DUN_ASSERT(x->pager == NULL || x->parked != NULL);
+        DUN_ASSERT(!sub->based && !sub->paused);
+        return;
+    }
+    DUN_ASSERT(x->parked == NULL);
+    DUN_ASSERT((sub->state == CURSOR_VALUES) == (budget == &pages->rounds));
+    DUN_ASSERT((sub->state == CURSOR_PAGES) == (budget == &pages->backfills));
+    DUN_ASSERT(sub->state == CURSOR_VALUES || (sub->state == CURSOR_PARTS) == (whole == sub));
+    /* No part may send before the reply and the round of its whole. */
+    DUN_ASSERT(sub->state != CURSOR_LIVE || whole == NULL || whole->state == CURSOR_PARTS);
+}
+
+void sub_set_state(struct sub *sub, enum cursor_state next)
+{
+    DUN_ASSERT(next == sub->state || (legal_moves[sub->state] >> next & 1) != 0);
+    sub->state = (uint8_t)next;
+    if (next != CURSOR_VALUES && next != CURSOR_PAGES) free_pager(sub);
+    sub_check(sub);
+}
+
+void sub_fall_behind(struct sub *sub)
+{
+    if (sub->state == CURSOR_PLACING) return;
+    if (sub->state == CURSOR_LIVE) sub_set_state(sub, CURSOR_LOG);
+    if (sub->state == CURSOR_VALUES) sub->extra->pager->news = true;
+    hub_lag(sub->owner);
+}
+
 void sub_paged(struct sub *sub)
 {
+    DUN_ASSERT(sub->extra->pager != NULL && !wait_is_pending(&sub->extra->pager->waiter));
     struct waiter *subscribe = sub->extra->parked;
     if (subscribe != NULL)
         subscribe->done(subscribe, true, NULL);
@@ -57,10 +118,29 @@ void sub_paged(struct sub *sub)
         hub_lag(sub->owner);
 }
 
+/* ---- life ---- */
+
+static struct sub_owed owed_of(const struct sub *sub, bool history)
+{
+    const struct hub_channel *c = sub->channel;
+    /* The newest message may not pass a filter. */
+    bool conflated =
+        history && c->ns->conflation_ms != 0 && sub->extra->filter == NULL && !c->has_parts;
+    return (struct sub_owed){.numbers = history || c->is_part,
+                             .gaps = sub->positioned,
+                             .restart = c->has_rounds,
+                             .conflated = conflated,
+                             .batches = conflated && c->has_rounds,
+                             .newest =
+                                 !c->is_part && (conflated || c->ns->force_recovery_mode != 0),
+                             .value = conflated || c->ns->last_value};
+}
+
 void sub_set_delivery(struct sub *sub, struct dun_slice filter, const struct hub_encoding *encoding)
 {
+    DUN_ASSERT(sub->state == CURSOR_PLACING && sub->extra->parked == NULL);
     if (filter.len > 0) dun_blob_set(&sub_extra(sub)->filter, filter);
-    if (filter.len > 0) sub->conflated = false; /* the newest message may not pass it */
+    if (filter.len > 0) sub->owed = owed_of(sub, sub->owed.numbers);
     if (encoding != NULL) sub_extra(sub)->encoding = encoding;
 }
 
@@ -121,13 +201,13 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     sub->channel = c;
     sub->recoverable = o->recoverable;
     sub->positioned = o->positioned;
-    sub->numbered = c->history;
-    sub->conflated = c->history && ns->conflation_ms != 0;
-    if (sub->conflated && h->ops.limit_unsent != NULL) h->ops.limit_unsent(s, CONFLATE_UNSENT_MAX);
+    if (c->history && ns->conflation_ms != 0 && h->ops.limit_unsent != NULL)
+        h->ops.limit_unsent(s, CONFLATE_UNSENT_MAX);
     sub->listed = o->listed;
     sub->announced = o->announced;
     sub->joins = o->joins;
     sub->extra = &no_extra;
+    sub->owed = owed_of(sub, c->history);
     sub_renew(sub, o);
     if (o->data.len > 0) dun_blob_set(&sub_extra(sub)->data, o->data);
     dun_slist_prepend(&s->subs, &sub->in_session);
@@ -152,12 +232,10 @@ bool sub_add_part(struct sub *whole, struct dun_slice name)
                          .channel = c,
                          .extra = &no_extra,
                          .recoverable = whole->recoverable,
-                         .positioned = whole->positioned,
-                         .numbered = true,
-                         .behind = true,
-                         .conflated = whole->conflated};
+                         .positioned = whole->positioned};
     sub_extra(part)->parts = p;
     if (whole->extra->filter != NULL) sub_extra(part)->filter = dun_blob_ref(whole->extra->filter);
+    part->owed = owed_of(part, whole->owed.numbers);
     dun_list_prepend(&c->subs, &part->in_channel);
     c->sub_count++;
     return true;
@@ -168,7 +246,7 @@ static void destroy_cursor(struct sub *sub)
     dun_list_remove(&sub->in_channel);
     sub->channel->sub_count--;
     sub_unpark(sub);
-    sub_drop_pager(sub);
+    free_pager(sub);
     hub_release(sub->owner->hub, sub->channel);
     dun_blob_unref(sub->extra->filter);
     dun_blob_unref(sub->extra->chan_info);
@@ -184,7 +262,8 @@ void sub_destroy(struct sub *sub)
     struct session *s = sub->owner;
     bool holding = s->hub->coalesce.holding;
     s->hub->coalesce.holding = false; /* its leave may go to clients that no batch will write to */
-    if (sub->started && s->hub->hooks.unsubscribed != NULL) s->hub->hooks.unsubscribed(sub);
+    if (sub->state != CURSOR_PLACING && s->hub->hooks.unsubscribed != NULL)
+        s->hub->hooks.unsubscribed(sub);
     s->hub->coalesce.holding = holding;
     if (s->out_bytes > 0) session_mark_dirty(s); /* it may be held; see coalesce.c */
     dun_slist_remove(&s->subs, &sub->in_session);
@@ -204,11 +283,11 @@ void sub_identify(const struct sub *sub, char id[HUB_CLIENT_ID_MAX], struct hub_
 
 void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds)
 {
+    DUN_ASSERT(st->err == DUN_OK && sub->state != CURSOR_PLACING);
     sub->based = holds && st->count > 0;
     if (holds || st->count == 0) return;
     sub->seq = st->from;
-    sub->behind = true;
-    hub_lag(sub->owner);
+    sub_fall_behind(sub);
 }
 
 void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq)
@@ -230,11 +309,4 @@ struct log_query sub_query(const struct sub *sub)
     q.epoch = sub->epoch;
     q.seq = sub->seq;
     return q;
-}
-
-void sub_fall_behind(struct sub *sub)
-{
-    if (sub->extra->pager != NULL) sub->extra->pager->news = true;
-    sub->behind = true;
-    hub_lag(sub->owner);
 }

@@ -15,7 +15,7 @@ static void tell_whole(struct sub *part, const struct sub_start *st)
     DUN_ASSERT(sub_is_placing(whole) && st->count == 0);
     struct subscribe *sb = DUN_CONTAINER(whole->extra->parked, struct subscribe, waiter);
     struct dun_list done = {0}; /* the queue may be freed or filled again meanwhile */
-    part->resumed = whole->resumed;
+    part->owed.gaps = whole->owed.gaps;
     place_parts_note(sb, part, st);
     DUN_ASSERT(sb->parts->unplaced != 0);
     if (--sb->parts->unplaced == 0) dun_list_splice(&done, &sb->parts->queue);
@@ -33,6 +33,16 @@ static void tell_protocol(struct sub *sub, bool recover, const struct sub_start 
     s->proto->started(s, sub, st);
 }
 
+static enum cursor_state first_state(const struct subscribe *sb)
+{
+    const struct sub *sub = sb->sub;
+    DUN_ASSERT(!sb->is_at_end || sub->extra->pager == NULL);
+    if (sub->extra->pager != NULL) return backfill_of(sub) != NULL ? CURSOR_PAGES : CURSOR_VALUES;
+    /* A part sends nothing before the reply and the round of its whole. */
+    if (sub->extra->parts != NULL) return sub->channel->is_part ? CURSOR_LOG : CURSOR_PARTS;
+    return sb->is_at_end ? CURSOR_LIVE : CURSOR_LOG;
+}
+
 /* Frees @sb. After an error it stays until the subscription ends, since parts may still report to it. */
 static void reply(struct subscribe *sb)
 {
@@ -44,11 +54,10 @@ static void reply(struct subscribe *sb)
     if (st.err == DUN_OK) {
         DUN_ASSERT(sub->epoch == st.epoch && sub->seq >= st.from);
         DUN_ASSERT(!st.recovered || st.gap.reason == HUB_GAP_NONE);
-        sub->behind = !sb->is_at_end || sub->extra->pager != NULL;
-        if (sub->behind) hub_lag(sub->owner);
-        sub->behind |= sub->channel->is_part;
+        enum cursor_state state = first_state(sb);
+        if (!sb->is_at_end) hub_lag(sub->owner);
         sub_unpark(sub);
-        sub->started = true;
+        sub_set_state(sub, state);
     } else {
         sub_drop_pager(sub);
     }
@@ -157,8 +166,7 @@ static bool start_parts(struct subscribe *sb)
     for (uint32_t i = 0; i < p->count; i++) {
         char epoch[SUB_EPOCH_MAX];
         struct sub_resume r = place_parts_position(sb, i, epoch);
-        p->at[i]->started = false;
-        sub_drop_pager(p->at[i]);
+        sub_set_state(p->at[i], CURSOR_PLACING);
         struct subscribe *part = park(p->at[i], &r);
         take_step(part, place_channel(part, NULL));
     }

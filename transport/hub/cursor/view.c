@@ -30,9 +30,9 @@ struct sub_terms sub_terms(const struct sub *sub)
 {
     return (struct sub_terms){.recoverable = sub->recoverable,
                               .positioned = sub->positioned,
-                              .numbered = sub->numbered,
-                              .gets_gaps = sub_gets_gaps(sub),
-                              .sparse = sub->channel->log.source->sparse || sub->conflated,
+                              .numbered = sub->owed.numbers,
+                              .gets_gaps = sub->owed.gaps,
+                              .sparse = sub->channel->log.source->sparse || sub->owed.conflated,
                               .has_parts = sub->channel->has_parts,
                               .has_encoding = sub->extra->encoding != NULL,
                               .data = dun_blob_text(sub->extra->data)};
@@ -60,13 +60,14 @@ struct sub_position sub_position(const struct sub *sub)
 
 bool sub_is_placing(const struct sub *sub)
 {
-    return !sub->started;
+    return sub->state == CURSOR_PLACING;
 }
 
 bool sub_is_behind(const struct sub *sub)
 {
-    const struct parts *p = sub->extra->parts;
-    for (uint32_t i = 0; p != NULL && i < p->count; i++)
-        if (p->at[i]->behind) return true;
-    return p == NULL && sub->behind;
+    if (sub->state != CURSOR_PARTS)
+        return sub->state != CURSOR_PLACING && sub->state != CURSOR_LIVE;
+    for (uint32_t i = 0; i < sub->extra->parts->count; i++)
+        if (sub->extra->parts->at[i]->state != CURSOR_LIVE) return true;
+    return false;
 }
