@@ -4,8 +4,6 @@
 #include "transport/protocol/ws.h"
 
 #include "base/assert.h"
-#include "transport/codec/centrifuge/cmd_codes.h"
-#include "transport/codec/centrifuge/cmd_split.h"
 #include "transport/codec/deflate.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/metrics.h"
@@ -172,7 +170,8 @@ static void close_too_big(struct session *s)
 }
 
 /* Appends a piece of the open message to `fragments`. false: the session is closed. */
-static bool inflate_piece(struct session *s, struct dun_slice packed, bool last)
+static bool inflate_piece(struct session *s, struct dun_slice packed, bool last,
+                          const struct proto_ws_reader *to)
 {
     struct session_extra *x = session_extra(s);
     size_t before = x->fragments.len;
@@ -185,23 +184,18 @@ static bool inflate_piece(struct session *s, struct dun_slice packed, bool last)
     } else if (e != DUN_OK) {
         proto_ws_close(s, WS_CLOSE_PROTOCOL, "malformed compressed message");
     } else if (!charge_inflated(s, x->fragments.len - before)) {
-        proto_ws_close(s, (uint16_t)CMD_CLOSE_TOO_MANY_REQUESTS,
-                       cmd_close_text(CMD_CLOSE_TOO_MANY_REQUESTS));
+        to->on_flood(s);
     }
     return s->phase == SESSION_OPEN;
 }
 
-struct receiver {
-    const struct cmd_codec *codec;
-    proto_ws_handler on_commands;
-};
-
 /* Hands on the whole commands in `fragments`. @seen, @last: see struct cmd_arrived. */
-static void take_commands(struct session *s, const struct receiver *to, size_t seen, bool last)
+static void take_commands(struct session *s, const struct proto_ws_reader *to, size_t seen,
+                          bool last)
 {
     struct session_extra *x = session_extra(s);
     struct cmd_arrived a = {dun_buf_view(&x->fragments), seen, command_max(s), last};
-    size_t whole = cmd_split_whole(to->codec, &a);
+    size_t whole = to->split(s, &a);
     if (whole > 0) {
         s->half_s = (uint32_t)session_now_s(s->hub);
         to->on_commands(s, dun_slice(x->fragments.data, whole));
@@ -224,7 +218,8 @@ static bool is_kept_whole(const struct session *s)
 }
 
 /* Reads a piece of the present frame's payload from @data[len]. Returns its length. */
-static size_t read_piece(struct session *s, uint8_t *data, size_t len, const struct receiver *to)
+static size_t read_piece(struct session *s, uint8_t *data, size_t len,
+                         const struct proto_ws_reader *to)
 {
     struct session_extra *x = session_extra(s);
     struct session_message *m = &x->message;
@@ -240,7 +235,7 @@ static size_t read_piece(struct session *s, uint8_t *data, size_t len, const str
     bool last = m->last_frame && m->frame_at == m->frame_len;
     if (m->inflater == NULL)
         dun_buf_add(&x->fragments, data, n);
-    else if (!inflate_piece(s, dun_slice(data, n), last))
+    else if (!inflate_piece(s, dun_slice(data, n), last, to))
         return n;
     if (last || !is_kept_whole(s)) take_commands(s, to, seen, last);
     return n;
@@ -265,7 +260,7 @@ static void begin_data_frame(struct session *s, const struct ws_frame *f)
 }
 
 /* @f is a control frame, or a whole message. */
-static void on_frame(struct session *s, const struct ws_frame *f, const struct receiver *to)
+static void on_frame(struct session *s, const struct ws_frame *f, const struct proto_ws_reader *to)
 {
     switch (f->opcode) {
     case WS_TEXT:
@@ -282,7 +277,8 @@ static void on_frame(struct session *s, const struct ws_frame *f, const struct r
 }
 
 /* Reads the frame at @data[len], or its beginning. Returns the bytes used; 0: it needs more. */
-static size_t read_frame(struct session *s, uint8_t *data, size_t len, const struct receiver *to)
+static size_t read_frame(struct session *s, uint8_t *data, size_t len,
+                         const struct proto_ws_reader *to)
 {
     const struct proto_ws *ws = s->state;
     const struct session_message *m = &s->extra->message;
@@ -328,16 +324,15 @@ bool proto_ws_is_receiving(const struct session *s)
            now_s <= m->begun_s + 1 + (uint64_t)m->received / SESSION_RATE_MIN;
 }
 
-size_t proto_ws_input(struct session *s, uint8_t *data, size_t len, const struct cmd_codec *codec,
-                      proto_ws_handler on_commands)
+size_t proto_ws_input(struct session *s, uint8_t *data, size_t len,
+                      const struct proto_ws_reader *to)
 {
-    const struct receiver to = {codec, on_commands};
     size_t used = 0;
     while (s->phase == SESSION_OPEN && used < len && s->proto->wants_read(s) &&
            !session_out_full(s) && !session_must_yield(s) && !pace_holds(s)) {
         const struct session_message *m = &s->extra->message;
-        size_t n = m->frame_at < m->frame_len ? read_piece(s, data + used, len - used, &to)
-                                              : read_frame(s, data + used, len - used, &to);
+        size_t n = m->frame_at < m->frame_len ? read_piece(s, data + used, len - used, to)
+                                              : read_frame(s, data + used, len - used, to);
         if (n == 0) break;
         used += n;
     }

@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_PROTOCOL_WS_H
 
 #include "base/rate.h"
-#include "transport/codec/centrifuge/cmd.h"
+#include "transport/codec/arrived.h"
 #include "transport/codec/ws.h"
 #include "transport/hub/session.h"
 
@@ -16,12 +16,20 @@ struct proto_ws {
     bool binary;                     /* the kind of our messages; else they are text */
 };
 
-/* Takes whole commands: all of a message, or those that have arrived of it. */
-typedef void (*proto_ws_handler)(struct session *s, struct dun_slice commands);
+/* What a protocol supplies to read its commands. No command spans two messages. */
+struct proto_ws_reader {
+    /* Returns the length of the whole commands at the front of @a. */
+    size_t (*split)(const struct session *s, const struct cmd_arrived *a);
+    /* Takes whole commands: all of a message, or those that have arrived of it. */
+    void (*on_commands)(struct session *s, struct dun_slice commands);
+    /* Closes a connection that has sent too much compressed input before its login. */
+    void (*on_flood)(struct session *s);
+};
 
-/* See input() of struct protocol. What the handler leaves in hub->replies is sent at the end. */
-size_t proto_ws_input(struct session *s, uint8_t *data, size_t len, const struct cmd_codec *codec,
-                      proto_ws_handler on_commands);
+/* See input() of struct protocol, which must have wants_read() too. What on_commands() leaves in
+ * hub->replies is sent at the end. */
+size_t proto_ws_input(struct session *s, uint8_t *data, size_t len,
+                      const struct proto_ws_reader *to);
 /* Whether a message is arriving, at SESSION_RATE_MIN or faster. Nothing can pass it, so a deadline
  * for the client's input has to wait. */
 bool proto_ws_is_receiving(const struct session *s);

@@ -4,15 +4,8 @@
 #ifndef DUN_TRANSPORT_CODEC_CENTRIFUGE_CMD_SPLIT_H
 #define DUN_TRANSPORT_CODEC_CENTRIFUGE_CMD_SPLIT_H
 
+#include "transport/codec/arrived.h"
 #include "transport/codec/centrifuge/cmd.h"
-
-/* What has arrived of a batch, and has not been taken yet. */
-struct cmd_arrived {
-    struct dun_slice bytes;
-    size_t seen;        /* so many of them held no whole command at the previous call */
-    size_t command_max; /* bytes of one command */
-    bool last;          /* the batch ends here */
-};
 
 /* Returns the length of the whole commands at the front, up to the first that is too long. At the
  * end of the batch, an incomplete command counts as whole, so that decoding refuses it. */

@@ -3,6 +3,7 @@
 #include "transport/protocol/centrifuge/centrifuge.h"
 
 #include "store/pattern.h"
+#include "transport/codec/centrifuge/cmd_split.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
@@ -193,14 +194,25 @@ static void run_backlog(struct session *s)
     centrifuge_conn_flush(s);
 }
 
+static size_t split_commands(const struct session *s, const struct cmd_arrived *a)
+{
+    return cmd_split_whole(centrifuge_conn(s)->framing->codec, a);
+}
+
+static void on_flood(struct session *s)
+{
+    proto_ws_close(s, CMD_CLOSE_TOO_MANY_REQUESTS, cmd_close_text(CMD_CLOSE_TOO_MANY_REQUESTS));
+}
+
 static size_t input(struct session *s, uint8_t *data, size_t len)
 {
+    static const struct proto_ws_reader reader = {split_commands, on_message, on_flood};
     s->out_saved = 0;
     run_unparked(s);
     if (s->extra->backlog.len > 0) run_backlog(s);
     const struct centrifuge_framing *f = centrifuge_conn(s)->framing;
     size_t used = len; /* a stream has said all */
-    if (centrifuge_framing_is_ws(f)) used = proto_ws_input(s, data, len, f->codec, on_message);
+    if (centrifuge_framing_is_ws(f)) used = proto_ws_input(s, data, len, &reader);
     centrifuge_conn_trim(centrifuge_conn(s));
     return used;
 }
