@@ -108,6 +108,12 @@ static void verdict(struct dun_slice body, bool grants)
         DUN_ASSERT(utf8_valid(dun_slice_str(v.text)) && utf8_valid(v.grant.sub));
         if (v.grant.info.len > 0) DUN_ASSERT(json_check(v.grant.info) == DUN_OK);
         fuzz_read(v.payload);
+        struct dun_buf texts = {0};
+        struct api_publish options = {0};
+        if (v.result.len > 0) api_read_publish_options(v.result, &texts, &options);
+        fuzz_read(options.idempotency_key);
+        fuzz_read(options.version_epoch);
+        dun_buf_deinit(&texts);
     }
     dun_buf_deinit(&scratch);
 }

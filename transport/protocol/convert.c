@@ -40,6 +40,14 @@ enum cmd_error convert_error(dun_err e)
     return cmd_error_of(e);
 }
 
+/* INTERNAL is temporary, so the client tries again. */
+enum cmd_error convert_token_error(dun_err e)
+{
+    return e == DUN_E_EXPIRED   ? CMD_ERR_TOKEN_EXPIRED
+           : e == DUN_E_UNREADY ? CMD_ERR_INTERNAL
+                                : CMD_ERR_PERMISSION_DENIED;
+}
+
 enum cmd_close convert_close(enum hub_close why)
 {
     switch (why) {
@@ -81,6 +89,13 @@ struct history_query convert_history(const struct cmd_history *q)
                                   .since_epoch = q->since_epoch};
 }
 
+void convert_failure(enum cmd_error code, struct verdict *out)
+{
+    *out = (struct verdict){
+        .kind = VERDICT_ERROR, .code = code, .temporary = cmd_error_temporary(code)};
+    strcpy(out->text, cmd_error_text(code));
+}
+
 const char *convert_verdict(enum backend_kind kind, dun_err e, struct dun_slice body,
                             struct dun_buf *scratch, struct verdict *out)
 {
@@ -88,7 +103,7 @@ const char *convert_verdict(enum backend_kind kind, dun_err e, struct dun_slice 
     const char *wrong = e == DUN_OK ? verdict_read(body, grants, scratch, out) : NULL;
     bool may_be_done = kind == BACKEND_RPC && e != DUN_E_IO; /* all others only ask for leave */
     if (e != DUN_OK || wrong != NULL)
-        verdict_fail(may_be_done ? CMD_ERR_OUTCOME_UNKNOWN : CMD_ERR_INTERNAL, out);
+        convert_failure(may_be_done ? CMD_ERR_OUTCOME_UNKNOWN : CMD_ERR_INTERNAL, out);
     if (kind == BACKEND_RPC && out->kind == VERDICT_EMPTY) out->kind = VERDICT_RESULT;
     return wrong;
 }

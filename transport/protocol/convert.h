@@ -16,9 +16,13 @@ struct cmd_publication *convert_publications(struct store_msg *const *msgs, uint
 struct cmd_client_info convert_client(const struct hub_client *c);
 /* For the errors of access_decide() and publish_submit(). */
 enum cmd_error convert_error(dun_err e);
+/* The answer to a client whose token failed with @e. */
+enum cmd_error convert_token_error(dun_err e);
 enum cmd_close convert_close(enum hub_close why);
 struct hub_publish convert_publish(struct hub *h, const struct api_publish *q);
 struct history_query convert_history(const struct cmd_history *q);
+/* An error of our own in place of the backend's answer. */
+void convert_failure(enum cmd_error code, struct verdict *out);
 /* For a backend_answer_fn, and returns what that does. Without a usable answer *out is an error. */
 const char *convert_verdict(enum backend_kind kind, dun_err e, struct dun_slice body,
                             struct dun_buf *scratch, struct verdict *out);

@@ -67,14 +67,6 @@ dun_err proto_token_renewal(struct session *s, struct dun_slice token, enum jwt_
     return refusal.early ? DUN_E_UNREADY : e;
 }
 
-/* INTERNAL is temporary, so the client tries again. */
-enum cmd_error proto_token_error(dun_err e)
-{
-    return e == DUN_E_EXPIRED   ? CMD_ERR_TOKEN_EXPIRED
-           : e == DUN_E_UNREADY ? CMD_ERR_INTERNAL
-                                : CMD_ERR_PERMISSION_DENIED;
-}
-
 uint32_t proto_token_ttl(struct hub *h, uint64_t expires_s, uint64_t before_s)
 {
     uint64_t now_s = h->wall_ms / 1000;

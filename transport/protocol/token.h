@@ -4,7 +4,6 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_TOKEN_H
 #define DUN_TRANSPORT_PROTOCOL_TOKEN_H
 
-#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/jwt.h"
 #include "transport/hub/session.h"
 
@@ -17,8 +16,6 @@ dun_err proto_token(struct session *s, struct dun_slice token, enum jwt_kind kin
  * still has its old one. */
 dun_err proto_token_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
                             struct jwt_claims *out) DUN_MUST_USE;
-/* The answer to a client whose token failed with @e. */
-enum cmd_error proto_token_error(dun_err e);
 /* The seconds after which a grant that ends at @expires_s is to be renewed: at least 1, at most a
  * year. It is early by a random time, so that grants with one end do not come due together.
  * @before_s: the end of the grant that this one renews; 0: none. */

@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "transport/codec/base64.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/centrifuge/verdict_names.h"
-#include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/jwt.h"
 #include "transport/codec/payload.h"
@@ -219,6 +219,7 @@ void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
     struct body b = {0};
     struct api_refusal why;
     *out = (struct api_publish){0};
+    dun_buf_reserve(scratch, result.len); /* so that no decoded text moves */
     for (size_t i = 0; i < DUN_COUNT(options); i++)
         out->bad_option |= json_obj_read(result, &options[i], 1, scratch, &b) != DUN_OK;
     if (check_tags(b.tags, &why) == DUN_OK) out->tags = b.tags;

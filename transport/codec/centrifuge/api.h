@@ -48,8 +48,7 @@ DUN_MUST_USE dun_err api_decode_broadcast(struct dun_slice body, struct dun_buf 
 /* A limit of 0 asks for the position only, and a negative one for all messages. */
 DUN_MUST_USE dun_err api_decode_history(struct dun_slice body, struct dun_buf *scratch,
                                         struct cmd_history *out, struct api_refusal *why);
-/* What the `result` of a publish backend says beside the data. It is a valid JSON object, and
- * @scratch has room for it. */
+/* What the `result` of a publish backend says beside the data. It is a valid JSON object. */
 void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
                               struct api_publish *out);
 /* presence, presence_stats, history_remove */

@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "transport/codec/centrifuge/verdict_names.h"
 #include "transport/codec/base64.h"
+#include "transport/codec/centrifuge/verdict_names.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/ws.h"
@@ -75,9 +75,9 @@ static const char *read_refusal(struct members *m, struct dun_buf *scratch, stru
     /* The SDK for JavaScript ignores the code if the reason is JSON. */
     if (text.len == 0 || (closes && json_check(text) == DUN_OK)) text = dun_slice_str("refused");
     out->code = m->code;
-    if (!closes && m->code == 0) out->code = CMD_ERR_PERMISSION_DENIED;
+    if (!closes && m->code == 0) out->code = VERDICT_ERROR_DEFAULT;
     if (closes && (m->code > UINT16_MAX || !ws_close_code_valid((uint16_t)m->code)))
-        out->code = CMD_CLOSE_FORCE_DISCONNECT;
+        out->code = VERDICT_DISCONNECT_DEFAULT;
     out->temporary = m->temporary;
     memcpy(out->text, text.data, text.len);
     return NULL;
@@ -100,7 +100,7 @@ static const char *read_grant(const struct members *m, struct dun_buf *scratch, 
 static const char *read_payload(const struct members *m, struct dun_buf *scratch,
                                 struct verdict *out)
 {
-    api_read_publish_options(m->result, scratch, &out->options);
+    out->result = m->result;
     uint8_t *to = scratch->data + scratch->len;
     size_t n;
     if (!dun_slice_is(m->data, "null")) out->payload = m->data;
@@ -134,11 +134,4 @@ const char *verdict_read(struct dun_slice body, bool grants, struct dun_buf *scr
                        : json_obj_read(m.result, of_payload, DUN_COUNT(of_payload), scratch, &m);
     if (e != DUN_OK) return "a member of its answer has the wrong type; user has to be a string";
     return grants ? read_grant(&m, scratch, out) : read_payload(&m, scratch, out);
-}
-
-void verdict_fail(enum cmd_error code, struct verdict *out)
-{
-    *out = (struct verdict){
-        .kind = VERDICT_ERROR, .code = code, .temporary = cmd_error_temporary(code)};
-    strcpy(out->text, cmd_error_text(code));
 }

@@ -6,8 +6,6 @@
 #ifndef DUN_TRANSPORT_CODEC_CENTRIFUGE_VERDICT_H
 #define DUN_TRANSPORT_CODEC_CENTRIFUGE_VERDICT_H
 
-#include "transport/codec/centrifuge/api.h"
-#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/jwt.h"
 
 enum verdict_kind {
@@ -18,6 +16,8 @@ enum verdict_kind {
 };
 
 enum { VERDICT_TEXT_MAX = 1024 };
+/* These stand in for a code that is missing or invalid. */
+enum { VERDICT_ERROR_DEFAULT = 103, VERDICT_DISCONNECT_DEFAULT = 3503 };
 
 struct verdict {
     enum verdict_kind kind;
@@ -28,15 +28,13 @@ struct verdict {
     /* RESULT of a connect, refresh or subscribe: what a token would say, with `user` as its sub. */
     struct jwt_claims grant;
     /* RESULT of a publish or call: */
-    struct dun_slice payload;   /* empty: none */
-    struct api_publish options; /* of a publish; without channel and data */
+    struct dun_slice payload; /* empty: none */
+    struct dun_slice result;  /* the whole JSON object, which has the options of a publish */
 };
 
 /* @grants: which of the two results is expected. *out borrows from @body and @scratch.
  * Returns what is wrong with @body; NULL: nothing. */
 const char *verdict_read(struct dun_slice body, bool grants, struct dun_buf *scratch,
                          struct verdict *out);
-/* An error of our own in place of an answer. */
-void verdict_fail(enum cmd_error code, struct verdict *out);
 
 #endif

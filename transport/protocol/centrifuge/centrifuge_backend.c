@@ -136,7 +136,7 @@ static const char *interpret_empty(const struct hub_options *o, enum backend_kin
         (void)snprintf(v->text, sizeof v->text, "%s", cmd_close_text(CMD_CLOSE_BAD_REQUEST));
         return NULL;
     }
-    verdict_fail(CMD_ERR_PERMISSION_DENIED, v);
+    convert_failure(CMD_ERR_PERMISSION_DENIED, v);
     return "its answer has no result, error or disconnect, so it refuses; respond with one of "
            "them, or set backend.empty_answer_grants";
 }

@@ -46,7 +46,7 @@ static bool verify_sub_token(struct session *s, const struct cmd *c, struct jwt_
 {
     dun_err e = proto_token(s, c->subscribe.token, JWT_SUBSCRIPTION, claims);
     if (e == DUN_OK) return true;
-    centrifuge_conn_fail(s, c->id, proto_token_error(e));
+    centrifuge_conn_fail(s, c->id, convert_token_error(e));
     if (s->refused_tokens >= REFUSED_TOKENS_MAX)
         centrifuge_conn_close(s, CMD_CLOSE_TOO_MANY_ERRORS);
     return false;
@@ -277,11 +277,14 @@ static void on_unsubscribe(struct session *s, const struct cmd *c)
 /* ---- publish, history, presence ---- */
 
 /* The backend may replace the data, and add what the server API takes with a publish. */
-static bool backend_allows(struct session *s, const struct cmd *c, struct hub_publish *p)
+static bool backend_allows(struct session *s, const struct cmd *c, struct dun_buf *scratch,
+                           struct hub_publish *p)
 {
     const struct verdict *v = centrifuge_backend_result(s, BACKEND_PUBLISH, c);
     if (v == NULL) return false;
-    struct hub_publish added = convert_publish(s->hub, &v->options);
+    struct api_publish options = {0};
+    if (v->result.len > 0) api_read_publish_options(v->result, scratch, &options);
+    struct hub_publish added = convert_publish(s->hub, &options);
     p->key = added.key;
     p->tags = added.tags;
     p->options = added.options;
@@ -327,9 +330,11 @@ static void on_publish(struct session *s, const struct cmd *c)
                                 .acl = dun_blob_text(centrifuge_conn(s)->extra->acl)};
     dun_err e = publish_submit(s->hub, &p);
     if (e == DUN_E_MORE) {
-        p.approved = backend_allows(s, c, &p.message);
+        struct dun_buf scratch = {0};
+        p.approved = backend_allows(s, c, &scratch, &p.message);
         if (!p.approved) return;
         e = publish_submit(s->hub, &p);
+        dun_buf_deinit(&scratch);
     }
     if (e == DUN_E_TOO_BIG && p.message.info.len > DUN_INFO_MAX) {
         bad_request(s, c->id,

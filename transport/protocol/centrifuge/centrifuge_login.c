@@ -6,6 +6,7 @@
 #include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
+#include "transport/protocol/convert.h"
 #include "transport/protocol/token.h"
 
 #include <sodium.h>
@@ -57,7 +58,7 @@ static bool authenticate(struct session *s, const struct cmd *c, struct jwt_clai
     if (c->connect.token.len > 0) {
         dun_err e = proto_token(s, c->connect.token, JWT_CONNECTION, claims);
         if (e == DUN_E_EXPIRED || e == DUN_E_UNREADY) {
-            centrifuge_conn_fail(s, c->id, proto_token_error(e));
+            centrifuge_conn_fail(s, c->id, convert_token_error(e));
         } else if (e != DUN_OK) {
             centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN);
         }
@@ -147,7 +148,7 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
     }
     dun_err e = proto_token_renewal(s, c->refresh.token, JWT_CONNECTION, &claims);
     if (e == DUN_E_UNREADY) {
-        centrifuge_conn_fail(s, c->id, proto_token_error(e));
+        centrifuge_conn_fail(s, c->id, convert_token_error(e));
         return;
     }
     if (e == DUN_E_EXPIRED) {
@@ -187,7 +188,7 @@ void centrifuge_login_sub_refresh(struct session *s, const struct cmd *c)
     }
     dun_err e = proto_token_renewal(s, c->sub_refresh.token, JWT_SUBSCRIPTION, &claims);
     if (e == DUN_E_EXPIRED || e == DUN_E_UNREADY) {
-        centrifuge_conn_fail(s, c->id, proto_token_error(e));
+        centrifuge_conn_fail(s, c->id, convert_token_error(e));
         return;
     }
     struct access_request q = centrifuge_conn_request(s, RIGHTS_SUBSCRIBE, c->sub_refresh.channel);
