@@ -3,9 +3,9 @@
 #include "tests/fuzz/fuzz.h"
 #include "transport/codec/centrifuge/api.h"
 #include "transport/codec/centrifuge/api_lines.h"
-#include "transport/codec/centrifuge/verdict.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
+#include "transport/codec/verdict.h"
 
 static void refused(dun_err e, const struct api_refusal *why)
 {

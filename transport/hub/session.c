@@ -22,13 +22,6 @@
 
 const struct session_extra session_no_extra;
 
-struct dun_buf *session_buffer_empty(struct dun_buf *b)
-{
-    b->len = 0;
-    if (b->cap > HUB_BUFFER_KEEP) dun_buf_deinit(b);
-    return b;
-}
-
 static bool has_input(const struct session *s)
 {
     return s->extra->in.len > 0 || s->extra->backlog.len > 0;

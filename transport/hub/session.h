@@ -91,7 +91,7 @@ struct session {
     struct dun_slist_node in_dirty, in_lagging;
     void *user_share;              /* see session_admit() */
     struct dun_ip ip;              /* of the client, also behind a balancer that tells it */
-    struct dun_rate_window tokens; /* checked each second; see protocol/token.c */
+    struct dun_rate_window tokens; /* checked each second; see access/token.c */
     uint32_t out_bytes, out_count; /* unsent, and in how many pieces */
     uint32_t out_saved;            /* by compression, since the last input */
     uint32_t out_recent;           /* added since session_allow_transit(), without overflow */

@@ -5,7 +5,7 @@
 
 #include "transport/codec/centrifuge/api.h"
 #include "transport/codec/centrifuge/cmd.h"
-#include "transport/codec/centrifuge/verdict.h"
+#include "transport/codec/verdict.h"
 #include "transport/hub/log/history.h"
 #include "transport/presence/query.h"
 

@@ -8,10 +8,10 @@
 #include "base/limits.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/centrifuge/cmd_json.h"
-#include "transport/codec/centrifuge/verdict_names.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/jwt.h"
 #include "transport/codec/payload.h"
+#include "transport/codec/verdict_names.h"
 
 struct body { /* every member that some method knows */
     struct dun_slice channel, data, b64data, tags, key, channels, since, since_epoch, name;

@@ -181,3 +181,10 @@ void session_out_check(const struct session *s)
     DUN_ASSERT(s->out_count == count && s->out_bytes == bytes);
     DUN_ASSERT(s->hub->sessions.chunk_count <= CHUNKS_FREE_MAX);
 }
+
+struct dun_buf *session_buffer_empty(struct dun_buf *b)
+{
+    b->len = 0;
+    if (b->cap > HUB_BUFFER_KEEP) dun_buf_deinit(b);
+    return b;
+}

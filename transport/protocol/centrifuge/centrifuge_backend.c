@@ -4,9 +4,9 @@
 #include "base/alloc.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
+#include "transport/hub/access/token.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/convert.h"
-#include "transport/protocol/token.h"
 
 #include <stdio.h>
 
@@ -322,7 +322,7 @@ void centrifuge_backend_plan_refresh(struct session *s, uint64_t before_s)
     struct hub *h = s->hub;
     uint64_t expires_s = conn->who.expires_s;
     if (conn->renews || expires_s == before_s) return;
-    uint32_t ttl_s = proto_token_ttl(h, expires_s, before_s);
+    uint32_t ttl_s = token_ttl(h, expires_s, before_s);
     bool early = h->wall_ms / 1000 + ttl_s < expires_s;
     if (early || conn->asks_early)
         conn->refresh_at_s = (uint32_t)session_now_s(h) + (early ? ttl_s : 0);

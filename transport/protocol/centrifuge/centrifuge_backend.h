@@ -8,7 +8,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_BACKEND_H
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_BACKEND_H
 
-#include "transport/codec/centrifuge/verdict.h"
+#include "transport/codec/verdict.h"
 #include "transport/protocol/centrifuge/centrifuge_conn.h"
 
 /* Keeps the headers of the client's request that the backend is to get. */

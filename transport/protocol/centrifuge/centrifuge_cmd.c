@@ -9,6 +9,7 @@
 #include "store/pattern.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
+#include "transport/hub/access/token.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/shown.h"
 #include "transport/hub/cursor/sub.h"
@@ -19,7 +20,6 @@
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/explain.h"
-#include "transport/protocol/token.h"
 
 #include <stdio.h>
 
@@ -44,7 +44,7 @@ static void flush(struct session *s)
 /* false: answered. */
 static bool verify_sub_token(struct session *s, const struct cmd *c, struct jwt_claims *claims)
 {
-    dun_err e = proto_token(s, c->subscribe.token, JWT_SUBSCRIPTION, claims);
+    dun_err e = token_verify(s, c->subscribe.token, JWT_SUBSCRIPTION, claims);
     if (e == DUN_OK) return true;
     centrifuge_conn_fail(s, c->id, convert_token_error(e));
     if (s->refused_tokens >= REFUSED_TOKENS_MAX)
@@ -129,7 +129,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
                                      .data = sub_terms(sub).data,
                                      .gap_from = st->gap.from,
                                      .gap_to = st->gap.to};
-    if (r.expires) r.ttl_s = proto_token_ttl(s->hub, sub_expires_s(sub), 0);
+    if (r.expires) r.ttl_s = token_ttl(s->hub, sub_expires_s(sub), 0);
     if (st->gap.reason != HUB_GAP_NONE) r.gap = dun_slice_str(hub_gap_text(st->gap.reason));
     if (sub_terms(sub).positioned) {
         r.epoch = dun_buf_view(&epoch);

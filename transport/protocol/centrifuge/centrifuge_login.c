@@ -2,12 +2,12 @@
 #include "transport/protocol/centrifuge/centrifuge_login.h"
 
 #include "transport/hub/access/acl.h"
+#include "transport/hub/access/token.h"
 #include "transport/hub/cursor/sub.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
 #include "transport/protocol/convert.h"
-#include "transport/protocol/token.h"
 
 #include <sodium.h>
 
@@ -29,7 +29,7 @@ void centrifuge_login_accept(struct session *s, uint32_t id)
                     .pong = !conn->framing->codec->one_way,
                     .data = dun_blob_text(conn->extra->data),
                     .expires = conn->who.expires_s != 0 && conn->renews}};
-    if (r.connect.expires) r.connect.ttl_s = proto_token_ttl(h, conn->who.expires_s, 0);
+    if (r.connect.expires) r.connect.ttl_s = token_ttl(h, conn->who.expires_s, 0);
     if (conn->extra->joining != NULL) r.connect.subs = dun_buf_view(&conn->extra->joining->subs);
     /* A client that cannot send commands on its connection gets a `session`. It posts them with
      * it, or if it is one-way, its backend names it in the server API. */
@@ -56,7 +56,7 @@ static bool authenticate(struct session *s, const struct cmd *c, struct jwt_clai
 {
     const struct hub_options *o = s->hub->options;
     if (c->connect.token.len > 0) {
-        dun_err e = proto_token(s, c->connect.token, JWT_CONNECTION, claims);
+        dun_err e = token_verify(s, c->connect.token, JWT_CONNECTION, claims);
         if (e == DUN_E_EXPIRED || e == DUN_E_UNREADY) {
             centrifuge_conn_fail(s, c->id, convert_token_error(e));
         } else if (e != DUN_OK) {
@@ -133,7 +133,7 @@ static void reply_refreshed(struct session *s, const struct cmd *c, uint64_t exp
                             uint64_t before_s)
 {
     struct cmd_result r = {.id = c->id, .type = c->type, .refresh.expires = expires_s != 0};
-    if (r.refresh.expires) r.refresh.ttl_s = proto_token_ttl(s->hub, expires_s, before_s);
+    if (r.refresh.expires) r.refresh.ttl_s = token_ttl(s->hub, expires_s, before_s);
     centrifuge_conn_reply(s, &r);
 }
 
@@ -146,7 +146,7 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_fail(s, c->id, CMD_ERR_BAD_REQUEST);
         return;
     }
-    dun_err e = proto_token_renewal(s, c->refresh.token, JWT_CONNECTION, &claims);
+    dun_err e = token_verify_renewal(s, c->refresh.token, JWT_CONNECTION, &claims);
     if (e == DUN_E_UNREADY) {
         centrifuge_conn_fail(s, c->id, convert_token_error(e));
         return;
@@ -186,7 +186,7 @@ void centrifuge_login_sub_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_fail(s, c->id, CMD_ERR_PERMISSION_DENIED);
         return;
     }
-    dun_err e = proto_token_renewal(s, c->sub_refresh.token, JWT_SUBSCRIPTION, &claims);
+    dun_err e = token_verify_renewal(s, c->sub_refresh.token, JWT_SUBSCRIPTION, &claims);
     if (e == DUN_E_EXPIRED || e == DUN_E_UNREADY) {
         centrifuge_conn_fail(s, c->id, convert_token_error(e));
         return;

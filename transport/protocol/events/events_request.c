@@ -4,6 +4,7 @@
 
 #include "store/pattern.h"
 #include "transport/codec/json.h"
+#include "transport/hub/access/token.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/events/events.h"
@@ -11,7 +12,6 @@
 #include "transport/protocol/http.h"
 #include "transport/protocol/ping.h"
 #include "transport/protocol/resume.h"
-#include "transport/protocol/token.h"
 
 #include <stdio.h>
 
@@ -238,7 +238,7 @@ static bool check_rights(struct session *s, const struct http_request *req, stru
     bool anonymous = o->anonymous_without_token && o->backend.urls[BACKEND_CONNECT] == NULL;
     dun_err e = o->insecure || anonymous ? DUN_OK : DUN_E_DENIED;
     if (token_of(req, scratch, &token)) {
-        e = proto_token(s, token, JWT_EITHER, &claims);
+        e = token_verify(s, token, JWT_EITHER, &claims);
         if (e == DUN_OK && o->no_anonymous_tokens && claims.sub.len + claims.channel.len == 0)
             e = DUN_E_DENIED;
     }

@@ -1,10 +1,10 @@
-/* transport/codec/centrifuge/verdict.h: what the application's backend answers when it is asked.
+/* transport/codec/verdict.h: what the application's backend answers when it is asked.
  * Source: the shape of Centrifugo's HTTP proxy. docs/backend.md has the members.
  * (1) Whatever cannot be read is a failure, and grants nothing.
  * (2) A refusal stays one, whatever its code and text are. What a client cannot be sent is replaced.
  * (3) The names of members have any case, as in Go. */
-#ifndef DUN_TRANSPORT_CODEC_CENTRIFUGE_VERDICT_H
-#define DUN_TRANSPORT_CODEC_CENTRIFUGE_VERDICT_H
+#ifndef DUN_TRANSPORT_CODEC_VERDICT_H
+#define DUN_TRANSPORT_CODEC_VERDICT_H
 
 #include "transport/codec/jwt.h"
 

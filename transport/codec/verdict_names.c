@@ -1,6 +1,6 @@
-/* transport/codec/centrifuge/verdict_names.c: see the header. The copy is edited in place, and stays
+/* transport/codec/verdict_names.c: see the header. The copy is edited in place, and stays
  * valid JSON after each edit. */
-#include "transport/codec/centrifuge/verdict_names.h"
+#include "transport/codec/verdict_names.h"
 
 #include "base/assert.h"
 #include "transport/codec/json.h"

@@ -1,12 +1,12 @@
-/* transport/codec/centrifuge/verdict.c: see the header. */
-#include "transport/codec/centrifuge/verdict.h"
+/* transport/codec/verdict.c: see the header. */
+#include "transport/codec/verdict.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
 #include "transport/codec/base64.h"
-#include "transport/codec/centrifuge/verdict_names.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
+#include "transport/codec/verdict_names.h"
 #include "transport/codec/ws.h"
 
 enum { REASON_MAX = 123 /* of a WebSocket's close frame */ };

@@ -1,9 +1,9 @@
-/* transport/codec/centrifuge/verdict_names.h: rewrites a backend's answer into its one strict spelling.
+/* transport/codec/verdict_names.h: rewrites a backend's answer into its one strict spelling.
  * Why: backends are written against Centrifugo, whose JSON reader takes names in any case, base64
  * with line breaks, and unknown members of any type. The readers that answers share with tokens
  * must stay strict. */
-#ifndef DUN_TRANSPORT_CODEC_CENTRIFUGE_VERDICT_NAMES_H
-#define DUN_TRANSPORT_CODEC_CENTRIFUGE_VERDICT_NAMES_H
+#ifndef DUN_TRANSPORT_CODEC_VERDICT_NAMES_H
+#define DUN_TRANSPORT_CODEC_VERDICT_NAMES_H
 
 #include "base/buf.h"
 

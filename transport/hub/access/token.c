@@ -1,5 +1,5 @@
-/* transport/protocol/token.c: see the header. */
-#include "transport/protocol/token.h"
+/* transport/hub/access/token.c: see the header. */
+#include "transport/hub/access/token.h"
 
 #include "transport/hub/access/access.h"
 #include "transport/hub/options.h"
@@ -53,13 +53,13 @@ static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind k
     return e;
 }
 
-dun_err proto_token(struct session *s, struct dun_slice token, enum jwt_kind kind,
+dun_err token_verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
                     struct jwt_claims *out)
 {
     return verify(s, token, kind, out, &(struct jwt_refusal){0});
 }
 
-dun_err proto_token_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
+dun_err token_verify_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
                             struct jwt_claims *out)
 {
     struct jwt_refusal refusal = {0};
@@ -67,7 +67,7 @@ dun_err proto_token_renewal(struct session *s, struct dun_slice token, enum jwt_
     return refusal.early ? DUN_E_UNREADY : e;
 }
 
-uint32_t proto_token_ttl(struct hub *h, uint64_t expires_s, uint64_t before_s)
+uint32_t token_ttl(struct hub *h, uint64_t expires_s, uint64_t before_s)
 {
     uint64_t now_s = h->wall_ms / 1000;
     uint64_t ttl = expires_s > now_s ? expires_s - now_s : 1;
