@@ -220,17 +220,6 @@ void session_become(struct session *s, const struct protocol *proto, void *state
     s->state = state;
 }
 
-dun_err session_admit(struct session *s, struct dun_slice user)
-{
-    struct hub *h = s->hub;
-    DUN_ASSERT(s->user_share == NULL);
-    if (user.len == 0 || h->ops.user_take == NULL) return DUN_OK;
-    dun_err e = h->ops.user_take(h->ops.ctx, user, &s->user_share);
-    if (e != DUN_OK)
-        counter_add(&h->counters, e == DUN_E_FULL ? COUNTER_USER_FULL : COUNTER_USER_HASTY, 1);
-    return e;
-}
-
 static void give_user_share(struct session *s)
 {
     if (s->user_share != NULL) s->hub->ops.user_give(s->hub->ops.ctx, s->user_share);

@@ -89,7 +89,7 @@ struct session {
     struct dun_slist out;  /* chunks of unsent output */
     struct dun_list_node in_wheel;
     struct dun_slist_node in_dirty, in_lagging;
-    void *user_share;              /* see session_admit() */
+    void *user_share;              /* see login_decide() */
     struct dun_ip ip;              /* of the client, also behind a balancer that tells it */
     struct dun_rate_window tokens; /* checked each second; see access/token.c */
     uint32_t out_bytes, out_count; /* unsent, and in how many pieces */
@@ -213,22 +213,12 @@ static inline bool session_unread(const struct session *s)
 {
     return s->hub->replies.len + s->out_bytes + s->out_saved > session_out_room(s, SESSION_OUT_MAX);
 }
-/* Has the worker or the peer reached its limit of clients? Workers that ask at the same moment may
- * each take the peer's last place. */
-static inline bool hub_full(const struct hub *h)
-{
-    return h->clients.count >= h->clients.max ||
-           (h->clients.peer_count != NULL &&
-            atomic_load(h->clients.peer_count) >= h->clients.peer_max);
-}
 /* Counts a wrong key or token of the client in COUNTER_BAD_KEYS or COUNTER_BAD_TOKENS. */
 static inline void session_bad_secret(struct session *s, enum counter which)
 {
     counter_add(&s->hub->counters, which, 1);
     s->hub->bad_from = s->ip;
 }
-/* Counts it among the connections of @user, unless that is "". Errors: as ops.user_take. */
-dun_err session_admit(struct session *s, struct dun_slice user) DUN_MUST_USE;
 /* Counts it as a client; the hub must have room. Its id and user are final from now on. */
 void session_settle(struct session *s);
 /* Reports a client whose disconnect matters to the backend. It must have an identity. */

@@ -99,8 +99,7 @@ void convert_failure(enum cmd_error code, struct verdict *out)
 const char *convert_verdict(enum backend_kind kind, dun_err e, struct dun_slice body,
                             struct dun_buf *scratch, struct verdict *out)
 {
-    bool grants = kind != BACKEND_PUBLISH && kind != BACKEND_RPC;
-    const char *wrong = e == DUN_OK ? verdict_read(body, grants, scratch, out) : NULL;
+    const char *wrong = backend_read_verdict(kind, e, body, scratch, out);
     bool may_be_done = kind == BACKEND_RPC && e != DUN_E_IO; /* all others only ask for leave */
     if (e != DUN_OK || wrong != NULL)
         convert_failure(may_be_done ? CMD_ERR_OUTCOME_UNKNOWN : CMD_ERR_INTERNAL, out);

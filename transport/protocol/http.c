@@ -277,17 +277,20 @@ void proto_http_later(struct session *s, const struct http_request *req, const c
     turn_away(s, req, 503, text, false);
 }
 
+void proto_http_no_room(struct session *s, const struct http_request *req, enum login_result why)
+{
+    if (why == LOGIN_PEER_UNREADY)
+        proto_http_later(s, req, "this peer is not ready; try another\n");
+    else
+        turn_away(s, req, 503, "this peer has all the connections it may have; try another\n",
+                  true);
+}
+
 bool proto_http_has_room(struct session *s, const struct http_request *req)
 {
-    if (s->hub->mode.stopping || s->hub->mode.refusing ||
-        (!s->hub->mode.serving && !s->hub->mode.feeds_only)) {
-        proto_http_later(s, req, "this peer is not ready; try another\n");
-        return false;
-    }
-    if (!hub_full(s->hub)) return true;
-    s->hub->clients.refused++;
-    turn_away(s, req, 503, "this peer has all the connections it may have; try another\n", true);
-    return false;
+    enum login_result r = login_check_peer(s->hub);
+    if (r != LOGIN_GRANTED) proto_http_no_room(s, req, r);
+    return r == LOGIN_GRANTED;
 }
 
 /* A proxy takes a closed connection or a 503 for a fault of the peer, and would send nobody here. */

@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_PROTOCOL_HTTP_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/session.h"
+#include "transport/hub/access/login.h"
 
 enum {
     PROTO_HTTP_RETRY_MS = 500, /* after which an EventSource connects again */
@@ -60,6 +60,8 @@ bool proto_http_address_ok(struct session *s, const struct http_request *req, bo
 /* Does this peer take another client now? false: answered. An EventSource gives up for good after
  * an error status, so it gets an empty stream that says when to try again. */
 bool proto_http_has_room(struct session *s, const struct http_request *req);
+/* That answer, for LOGIN_PEER_UNREADY or LOGIN_PEER_FULL. */
+void proto_http_no_room(struct session *s, const struct http_request *req, enum login_result why);
 /* The same answer for another reason, which passes soon. */
 void proto_http_later(struct session *s, const struct http_request *req, const char *text);
 /* Begins an answer that ends with the connection. The caller goes on with another protocol. */

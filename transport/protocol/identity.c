@@ -19,6 +19,13 @@ void identity_deinit(struct identity *who)
     dun_blob_unref(who->info);
 }
 
+void identity_grant(struct identity *who, const struct login_grant *grant)
+{
+    dun_blob_set(&who->user, grant->claims.sub);
+    dun_blob_set(&who->info, grant->claims.info);
+    who->expires_s = grant->expires_s;
+}
+
 dun_err identity_refresh(const struct hub *h, struct identity *who, struct dun_slice terms)
 {
     struct dun_buf scratch = {0};

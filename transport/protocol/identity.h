@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_IDENTITY_H
 #define DUN_TRANSPORT_PROTOCOL_IDENTITY_H
 
-#include "transport/hub/access/rights.h"
+#include "transport/hub/access/login.h"
 
 enum { IDENTITY_UUID_BYTES = 16 };
 
@@ -15,6 +15,7 @@ struct identity {
 /* An anonymous client with a random id. */
 void identity_init(struct identity *who);
 void identity_deinit(struct identity *who);
+void identity_grant(struct identity *who, const struct login_grant *grant);
 /* Takes `expire_at` and `info` of @terms, the body of a refresh of the server API.
  * Errors: DUN_E_MALFORMED; DUN_E_EXPIRED the terms have ended, so the caller closes the client. */
 dun_err identity_refresh(const struct hub *h, struct identity *who,

@@ -222,3 +222,13 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
     if (subscribe) out->sub = subscription_options(h, q, ns);
     return DUN_OK;
 }
+
+dun_err access_decide_granted(const struct hub *h, struct access_request q, struct dun_slice terms,
+                              struct dun_buf *scratch, struct access_grant *out)
+{
+    struct jwt_claims claims = {0};
+    q.basis = ACCESS_BY_SERVER;
+    q.terms = &claims;
+    dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, scratch, &claims);
+    return e == DUN_OK ? access_decide(h, &q, out) : e;
+}

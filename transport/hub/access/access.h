@@ -66,6 +66,10 @@ static inline bool access_name_ok(struct dun_slice channel)
  *   DUN_E_CONFIG     the namespace has no history, or no presence */
 dun_err access_decide(const struct hub *h, const struct access_request *q,
                       struct access_grant *out) DUN_MUST_USE;
+/* The same with ACCESS_BY_SERVER. @terms is JSON with the claims of a subscription token, or empty.
+ * *out borrows from it and from @scratch. Errors: also DUN_E_MALFORMED for @terms. */
+dun_err access_decide_granted(const struct hub *h, struct access_request q, struct dun_slice terms,
+                              struct dun_buf *scratch, struct access_grant *out) DUN_MUST_USE;
 
 /* Only the checks of the name, for a reader that needs no rights. @ns is the channel's namespace.
  * Errors: DUN_E_NAME and DUN_E_CONFIG, as above. */

@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/hub.h"
 #include "transport/hub/options.h"
+#include "transport/hub/session.h"
 
 _Static_assert((int)COUNTER_SLOTS_BY_BACKEND == (int)BACKEND_KINDS, "each is counted");
 
@@ -21,6 +21,31 @@ const char *backend_name(enum backend_kind kind)
     static const char *const names[BACKEND_KINDS] = {"connect", "refresh", "subscribe",
                                                      "publish", "rpc",     "events"};
     return names[kind];
+}
+
+const char *backend_read_verdict(enum backend_kind kind, dun_err e, struct dun_slice body,
+                                 struct dun_buf *scratch, struct verdict *out)
+{
+    bool grants = kind != BACKEND_PUBLISH && kind != BACKEND_RPC;
+    const char *wrong = e == DUN_OK ? verdict_read(body, grants, scratch, out) : NULL;
+    if (e != DUN_OK || wrong != NULL)
+        *out = (struct verdict){.kind = VERDICT_ERROR, .temporary = true};
+    return wrong;
+}
+
+struct json_obj backend_begin_body(const struct session *s, const char *transport,
+                                   const char *format, struct dun_buf *body)
+{
+    char id[HUB_CLIENT_ID_MAX], address[DUN_IP_TEXT_MAX + 1];
+    struct hub_client who;
+    struct json_obj o = json_obj_begin(body);
+    s->proto->identify(s, id, &who);
+    json_obj_text(&o, "client", who.id);
+    json_obj_text(&o, "transport", dun_slice_str(transport));
+    json_obj_text(&o, "protocol", dun_slice_str(format));
+    json_obj_text(&o, "encoding", dun_slice_str("json"));
+    json_obj_text(&o, "address", dun_slice_str(dun_ip_print(&s->ip, address)));
+    return o;
 }
 
 dun_err backend_ask(struct hub *h, struct backend_request **slot, enum backend_kind kind,

@@ -5,10 +5,11 @@
 #ifndef DUN_TRANSPORT_HUB_CONN_BACKEND_H
 #define DUN_TRANSPORT_HUB_CONN_BACKEND_H
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "transport/codec/json_obj.h"
+#include "transport/codec/verdict.h"
 
 struct hub;
+struct session;
 
 enum backend_kind {
     BACKEND_CONNECT,
@@ -67,6 +68,13 @@ struct hub_backend {
 typedef const char *(*backend_answer_fn)(void *owner, enum backend_kind kind, dun_err e,
                                          struct dun_slice body);
 
+/* For a backend_answer_fn, and returns what that does. Without a usable answer, *out is a temporary
+ * error without a code. */
+const char *backend_read_verdict(enum backend_kind kind, dun_err e, struct dun_slice body,
+                                 struct dun_buf *scratch, struct verdict *out);
+/* Begins a request about the client of @s, whose protocol has identify(). The caller ends the object. */
+struct json_obj backend_begin_body(const struct session *s, const char *transport,
+                                   const char *format, struct dun_buf *body);
 /* Sets *slot, and clears it before @done is called, which is never from in here.
  * @headers: lines with CR LF. Errors: DUN_E_OVERLOADED. */
 dun_err backend_ask(struct hub *h, struct backend_request **slot, enum backend_kind kind,

@@ -8,8 +8,6 @@
 #include "transport/hub/options.h"
 #include "transport/protocol/convert.h"
 
-#include <stdio.h>
-
 enum {
     REFRESH_AGAIN_S = 3,      /* from one request to the next, at least */
     REFRESH_AGAIN_S_MAX = 60, /* in a long outage */
@@ -125,15 +123,9 @@ static void take_refresh(struct session *s, const struct verdict *v)
 static const char *interpret_empty(const struct hub_options *o, enum backend_kind kind,
                                    struct verdict *v)
 {
-    if (kind == BACKEND_REFRESH) return NULL;
-    bool anonymous = o->insecure || o->anonymous_without_token;
-    if (kind == BACKEND_CONNECT ? anonymous : o->backend.empty_answer_grants) {
+    if (kind == BACKEND_REFRESH || kind == BACKEND_CONNECT) return NULL; /* see login_decide() */
+    if (o->backend.empty_answer_grants) {
         v->kind = VERDICT_RESULT;
-        return NULL;
-    }
-    if (kind == BACKEND_CONNECT) { /* like a client without any credentials */
-        *v = (struct verdict){.kind = VERDICT_DISCONNECT, .code = CMD_CLOSE_BAD_REQUEST};
-        (void)snprintf(v->text, sizeof v->text, "%s", cmd_close_text(CMD_CLOSE_BAD_REQUEST));
         return NULL;
     }
     convert_failure(CMD_ERR_PERMISSION_DENIED, v);
@@ -271,18 +263,11 @@ static dun_err ask(struct session *s, enum backend_kind kind, const struct cmd *
 {
     const struct centrifuge_conn *conn = centrifuge_conn(s);
     const struct centrifuge_framing *f = conn->framing;
-    char id[HUB_CLIENT_ID_MAX], address[DUN_IP_TEXT_MAX + 1];
-    struct hub_client who;
     struct dun_buf body = {0};
-    struct json_obj o = json_obj_begin(&body);
-    centrifuge_conn_identify(s, id, &who);
-    json_obj_text(&o, "client", who.id);
-    json_obj_text(&o, "transport", dun_slice_str(f->transport));
-    json_obj_text(&o, "protocol", dun_slice_str(f->codec->binary ? "protobuf" : "json"));
-    json_obj_text(&o, "encoding", dun_slice_str("json"));
-    json_obj_text(&o, "address", dun_slice_str(dun_ip_print(&s->ip, address)));
+    struct json_obj o =
+        backend_begin_body(s, f->transport, f->codec->binary ? "protobuf" : "json", &body);
     if (kind == BACKEND_CONNECT) write_channels(&o, f->codec, c->connect.subs);
-    if (kind != BACKEND_CONNECT) json_obj_text_always(&o, "user", who.user);
+    if (kind != BACKEND_CONNECT) json_obj_text_always(&o, "user", dun_blob_text(conn->who.user));
     json_obj_raw(&o, "meta", dun_blob_text(conn->extra->meta));
     write_command(&o, c);
     json_obj_end(&o);

@@ -51,68 +51,51 @@ void centrifuge_login_accept(struct session *s, uint32_t id)
     centrifuge_subs_end(s);
 }
 
-/* Who is the client, and what may it have? false: it was refused, or the backend is being asked. */
-static bool authenticate(struct session *s, const struct cmd *c, struct jwt_claims *claims)
+/* Acts on any result but a grant. */
+static void defer_or_refuse(struct session *s, const struct cmd *c, enum login_result r)
 {
-    const struct hub_options *o = s->hub->options;
-    if (c->connect.token.len > 0) {
-        dun_err e = token_verify(s, c->connect.token, JWT_CONNECTION, claims);
-        if (e == DUN_E_EXPIRED || e == DUN_E_UNREADY) {
-            centrifuge_conn_fail(s, c->id, convert_token_error(e));
-        } else if (e != DUN_OK) {
-            centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN);
-        }
-        return e == DUN_OK;
+    switch (r) {
+    case LOGIN_WAIT:
+    case LOGIN_BACKEND_REFUSED: (void)centrifuge_backend_result(s, BACKEND_CONNECT, c); return;
+    case LOGIN_TOKEN_UNREADY: centrifuge_conn_fail(s, c->id, CMD_ERR_INTERNAL); return;
+    case LOGIN_TOKEN_EXPIRED: centrifuge_conn_fail(s, c->id, CMD_ERR_TOKEN_EXPIRED); return;
+    case LOGIN_TOKEN_INVALID: centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN); return;
+    case LOGIN_TOKEN_ANONYMOUS: centrifuge_conn_close(s, CMD_CLOSE_PERMISSION_DENIED); return;
+    case LOGIN_NO_CREDENTIALS: centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST); return;
+    case LOGIN_TERMS_ENDED: centrifuge_conn_fail(s, c->id, CMD_ERR_EXPIRED); return;
+    case LOGIN_PEER_UNREADY:
+    case LOGIN_PEER_FULL: centrifuge_conn_close(s, CMD_CLOSE_FORCE_RECONNECT); return;
+    case LOGIN_USER_FULL: centrifuge_conn_close(s, CMD_CLOSE_CONNECTION_LIMIT); return;
+    case LOGIN_USER_RATE: centrifuge_conn_close(s, CMD_CLOSE_TOO_MANY_REQUESTS); return;
+    case LOGIN_CHANNEL_REFUSED:
+    case LOGIN_GRANTED: break;
     }
-    if (o->backend.urls[BACKEND_CONNECT] != NULL) {
-        const struct verdict *v = centrifuge_backend_result(s, BACKEND_CONNECT, c);
-        if (v != NULL) *claims = v->grant;
-        return v != NULL;
-    }
-    if (o->insecure || o->anonymous_without_token) return true;
-    centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
-    return false;
+    DUN_UNREACHABLE();
 }
 
 void centrifuge_login_connect(struct session *s, const struct cmd *c)
 {
     struct centrifuge_conn *conn = centrifuge_conn(s);
-    struct hub *h = s->hub;
-    struct jwt_claims claims = {0};
+    const struct login_request q = {.token = c->connect.token, .verdict = conn->extra->verdict};
+    struct login_grant grant;
     if (conn->connected) {
         centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
         return;
     }
     centrifuge_backend_keep_emulated(s, &c->connect);
-    if (!authenticate(s, c, &claims)) return;
-    if (h->options->no_anonymous_tokens && c->connect.token.len > 0 && claims.sub.len == 0) {
-        centrifuge_conn_close(s, CMD_CLOSE_PERMISSION_DENIED);
+    enum login_result r = login_decide(s, &q, &grant);
+    if (r != LOGIN_GRANTED) {
+        defer_or_refuse(s, c, r);
         return;
     }
-    if (access_connection(h, ACCESS_LOGIN, &claims, &conn->who.expires_s) != DUN_OK) {
-        centrifuge_conn_fail(s, c->id, CMD_ERR_EXPIRED);
-        return;
-    }
-    dun_blob_set(&conn->who.user, claims.sub);
-    dun_blob_set(&conn->who.info, claims.info);
-    dun_blob_set(&centrifuge_extra(conn)->meta, claims.meta);
-    dun_blob_set(&centrifuge_extra(conn)->data, claims.data);
-    dun_blob_set(&centrifuge_extra(conn)->acl, claims.acl);
+    identity_grant(&conn->who, &grant);
+    dun_blob_set(&centrifuge_extra(conn)->meta, grant.claims.meta);
+    dun_blob_set(&centrifuge_extra(conn)->data, grant.claims.data);
+    dun_blob_set(&centrifuge_extra(conn)->acl, grant.claims.acl);
     conn->renews = c->connect.token.len > 0 && centrifuge_backend_leaves_renewal(s);
-    if (hub_full(h)) { /* since the handshake */
-        h->clients.refused++;
-        centrifuge_conn_close(s, CMD_CLOSE_FORCE_RECONNECT);
-        return;
-    }
-    dun_err e = session_admit(s, claims.sub);
-    if (e != DUN_OK) {
-        centrifuge_conn_close(s, e == DUN_E_FULL ? CMD_CLOSE_CONNECTION_LIMIT
-                                                 : CMD_CLOSE_TOO_MANY_REQUESTS);
-        return;
-    }
     session_settle(s);
     session_watch(s);
-    enum cmd_error code = centrifuge_subs_start(s, c->id, c->connect.subs, &claims);
+    enum cmd_error code = centrifuge_subs_start(s, c->id, c->connect.subs, &grant.claims);
     if (code == CMD_ERR_TOO_MANY_REQUESTS) {
         centrifuge_subs_refuse(s, c->id);
     } else if (code != 0) {

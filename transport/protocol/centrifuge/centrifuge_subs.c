@@ -8,104 +8,6 @@
 #include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"
 
-/* ---- which channels ---- */
-
-struct grant {
-    struct dun_slice channel,
-        terms; /* JSON with the claims of a subscription token; may be empty */
-};
-
-struct grants {
-    struct grant at[DUN_CLIENT_CHANNELS_MAX];
-    uint32_t count;
-    struct dun_buf texts; /* which they borrow from */
-};
-
-static bool is_granted(const struct grants *g, struct dun_slice channel)
-{
-    for (uint32_t i = 0; i < g->count; i++)
-        if (dun_slice_eq(g->at[i].channel, channel)) return true;
-    return false;
-}
-
-static enum cmd_error grant(struct grants *g, struct dun_slice channel, struct dun_slice terms)
-{
-    if (is_granted(g, channel)) return 0;
-    if (!access_name_ok(channel)) return CMD_ERR_BAD_REQUEST;
-    if (g->count == DUN_CLIENT_CHANNELS_MAX) return CMD_ERR_LIMIT_EXCEEDED;
-    g->at[g->count++] = (struct grant){channel, terms};
-    return 0;
-}
-
-/* A copy that stays while the hub's buffers are used for other things. */
-static struct dun_slice copy(struct grants *g, struct dun_slice text)
-{
-    size_t at = g->texts.len;
-    dun_buf_slice(&g->texts, text);
-    return dun_slice(g->texts.data + at, text.len);
-}
-
-static enum cmd_error grant_subs(struct grants *g, struct dun_slice subs)
-{
-    struct json_iter it;
-    struct json_member m;
-    enum cmd_error e = 0;
-    if (json_object(copy(g, subs), &it) != DUN_OK) return CMD_ERR_BAD_REQUEST;
-    while (e == 0 && json_next_member(&it, &m)) {
-        struct dun_slice channel;
-        if (json_get_key(m.key, &g->texts, &channel) != DUN_OK) return CMD_ERR_BAD_REQUEST;
-        e = grant(g, channel, m.value);
-    }
-    return e;
-}
-
-static enum cmd_error grant_channels(struct grants *g, struct dun_slice channels)
-{
-    struct json_iter it;
-    struct json_member m;
-    enum cmd_error e = 0;
-    if (json_array(copy(g, channels), &it) != DUN_OK) return CMD_ERR_BAD_REQUEST;
-    while (e == 0 && json_next_item(&it, &m)) {
-        struct dun_slice channel;
-        if (json_get_string(m.value, &g->texts, &channel) != DUN_OK) return CMD_ERR_BAD_REQUEST;
-        e = grant(g, channel, dun_slice("", 0));
-    }
-    return e;
-}
-
-static bool has(struct dun_slice text, char c)
-{
-    return memchr(text.data, c, text.len) != NULL;
-}
-
-/* "#USER", or "NAMESPACE:#USER". None for a user whose id would make that a channel of others, or
- * of another namespace: such a client is to connect all the same. */
-static enum cmd_error grant_personal(struct grants *g, const char *ns, struct dun_slice user)
-{
-    size_t at = g->texts.len;
-    if (ns == NULL || user.len == 0 || strlen(ns) + 2 + user.len > DUN_CHANNEL_MAX) return 0;
-    if (has(user, ',') || has(user, '#') || (ns[0] == '\0' && has(user, ':'))) return 0;
-    dun_buf_str(&g->texts, ns);
-    dun_buf_str(&g->texts, ns[0] == '\0' ? "#" : ":#");
-    dun_buf_slice(&g->texts, user);
-    return grant(g, dun_slice(g->texts.data + at, g->texts.len - at), dun_slice("", 0));
-}
-
-/* Free g->texts in any case. */
-static enum cmd_error list(const struct hub_options *o, const struct jwt_claims *c,
-                           struct grants *g)
-{
-    enum { AROUND = DUN_CHANNEL_MAX + 8 };
-    enum cmd_error e = 0;
-    /* Each text once as it is and once decoded, so that none moves. */
-    dun_buf_reserve(&g->texts, 2 * (c->subs.len + c->channels.len) + c->sub.len + AROUND);
-    if (c->subs.len > 0) e = grant_subs(g, c->subs);
-    if (e == 0 && c->channels.len > 0) e = grant_channels(g, c->channels);
-    return e != 0 ? e : grant_personal(g, o->personal_namespace, c->sub);
-}
-
-/* ---- subscribing ---- */
-
 struct sub *centrifuge_subs_create(struct session *s, struct dun_slice channel,
                                    const struct access_grant *granted)
 {
@@ -148,15 +50,11 @@ static dun_err create_one(struct session *s, struct dun_slice channel, struct du
 {
     struct access_request q = centrifuge_conn_request(s, RIGHTS_SUBSCRIBE, channel);
     struct access_grant granted;
-    struct jwt_claims claims = {0};
     struct dun_buf scratch = {0};
-    q.basis = ACCESS_BY_SERVER;
-    q.terms = &claims;
     q.resumes = true; /* the application has chosen it, so it does not wait for a quota */
     /* The client cannot ask for recovery, so it gets it where the namespace allows it. */
     q.wishes.recoverable = hub_ns(s->hub, channel)->allow_recovery;
-    dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, &scratch, &claims);
-    if (e == DUN_OK) e = access_decide(s->hub, &q, &granted);
+    dun_err e = access_decide_granted(s->hub, q, terms, &scratch, &granted);
     if (e == DUN_OK && !sub_state_fits(s, 0, granted.sub.chan_info.len, NULL)) e = DUN_E_FULL;
     if (e == DUN_OK) *out = centrifuge_subs_create(s, channel, &granted);
     if (e == DUN_OK && *out == NULL) e = DUN_E_OVERLOADED;
@@ -188,7 +86,7 @@ bool centrifuge_subs_add(struct session *s, struct dun_slice channel, struct dun
     return sub_find(s, channel) != NULL; /* else this peer cannot read it now */
 }
 
-static enum cmd_error create(struct session *s, const struct grants *g)
+static enum cmd_error create(struct session *s, const struct login_channels *g)
 {
     if (g->count > hub_channel_limit(s->hub->options)) return CMD_ERR_LIMIT_EXCEEDED;
     for (uint32_t i = 0; i < g->count; i++)
@@ -214,21 +112,22 @@ struct wishes {
 };
 
 /* A client that cannot subscribe later names its channels here. It gets those that it may have. */
-static enum cmd_error grant_wishes(const struct session *s, const struct wishes *w,
-                                   struct grants *g)
+static dun_err grant_wishes(const struct session *s, const struct wishes *w,
+                            struct login_channels *g)
 {
-    enum cmd_error e = w->count > DUN_CLIENT_CHANNELS_MAX ? CMD_ERR_LIMIT_EXCEEDED : 0;
-    for (uint32_t i = 0; i < w->count && e == 0; i++) {
+    dun_err e = w->count > DUN_CLIENT_CHANNELS_MAX ? DUN_E_FULL : DUN_OK;
+    for (uint32_t i = 0; i < w->count && e == DUN_OK; i++) {
         struct dun_slice channel = w->at[i].channel;
         struct access_request q = centrifuge_conn_request(s, RIGHTS_SUBSCRIBE, channel);
         struct access_grant granted;
         q.resumes = true;
-        if (access_decide(s->hub, &q, &granted) == DUN_OK) e = grant(g, channel, dun_slice("", 0));
+        if (access_decide(s->hub, &q, &granted) == DUN_OK)
+            e = login_add_channel(g, (struct login_channel){.channel = channel});
     }
     return e;
 }
 
-static void start(struct session *s, const struct grants *g, const struct wishes *w)
+static void start(struct session *s, const struct login_channels *g, const struct wishes *w)
 {
     const struct centrifuge_conn *conn = centrifuge_conn(s);
     for (uint32_t i = 0; i < g->count && s->phase == SESSION_OPEN && !conn->refused; i++) {
@@ -246,7 +145,7 @@ static void start(struct session *s, const struct grants *g, const struct wishes
 }
 
 /* The same for the same channels in any order. */
-static uint64_t sum_of(const struct hub *h, const struct grants *g)
+static uint64_t sum_of(const struct hub *h, const struct login_channels *g)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < g->count; i++)
@@ -258,16 +157,14 @@ enum cmd_error centrifuge_subs_start(struct session *s, uint32_t id, struct dun_
                                      const struct jwt_claims *claims)
 {
     struct centrifuge_conn *conn = centrifuge_conn(s);
-    struct grants g;
-    g.count = 0;
-    g.texts = (struct dun_buf){0};
+    struct login_channels g;
     const struct cmd_codec *codec = conn->framing->codec;
     struct dun_buf scratch = {0};
     struct wishes w;
     w.count = positions.len == 0 ? 0 : codec->read_subs(positions, &scratch, w.at, DUN_COUNT(w.at));
-    enum cmd_error e = list(s->hub->options, claims, &g);
-    if (e == 0 && codec->one_way) e = grant_wishes(s, &w, &g);
-    if (e == 0) e = create(s, &g);
+    dun_err listed = login_list_channels(s->hub, claims, &g);
+    if (listed == DUN_OK && codec->one_way) listed = grant_wishes(s, &w, &g);
+    enum cmd_error e = listed == DUN_OK ? create(s, &g) : convert_error(listed);
     centrifuge_extra(conn)->granted = sum_of(s->hub, &g);
     if (e == 0 && g.count > 0) {
         centrifuge_extra(conn)->joining = dun_calloc(1, sizeof *conn->extra->joining);
@@ -301,10 +198,8 @@ void centrifuge_subs_end(struct session *s)
 
 bool centrifuge_subs_same(const struct session *s, const struct jwt_claims *claims)
 {
-    struct grants g;
-    g.count = 0;
-    g.texts = (struct dun_buf){0};
-    bool same = list(s->hub->options, claims, &g) == 0 &&
+    struct login_channels g;
+    bool same = login_list_channels(s->hub, claims, &g) == DUN_OK &&
                 sum_of(s->hub, &g) == centrifuge_conn(s)->extra->granted;
     dun_buf_deinit(&g.texts);
     return same;

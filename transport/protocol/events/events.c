@@ -32,7 +32,7 @@ struct events {
     struct identity who;
     struct dun_blob *came_with; /* its id, while the session is quiet */
     struct dun_buf held;        /* the response so far; see (3) */
-    uint64_t channels_end_s; /* see events_wanted; a refresh of the connection does not move it */
+    uint64_t channels_end_s;    /* the first end of a grant, or 0; no refresh moves it */
     enum events_form form;
     uint32_t heartbeat_at_s; /* of a stream; monotonic */
     uint32_t count;          /* events of a poll */
@@ -472,7 +472,9 @@ static const struct protocol protocol_events = {.client = true,
 static void subscribe(struct session *s, const struct events_wanted *w, uint32_t i)
 {
     struct dun_slice channel = w->channels[i];
-    struct sub *sub = sub_create(s, channel, w->grants[i].ns, &w->grants[i].sub);
+    struct sub_options options = w->grants[i].sub;
+    options.expires_s = 0; /* the whole stream ends instead, at channels_end_s */
+    struct sub *sub = sub_create(s, channel, w->grants[i].ns, &options);
     if (sub == NULL) {
         refuse_for_budget(s);
         return;
@@ -492,10 +494,12 @@ void events_begin(struct session *s, const struct events_wanted *w)
                          .unbegun = (uint8_t)w->count,
                          .wait_s = (uint8_t)w->wait_s};
     identity_init(&e->who);
-    e->who.expires_s = w->expires_s;
-    e->channels_end_s = w->channels_end_s;
-    dun_blob_set(&e->who.user, w->user);
-    dun_blob_set(&e->who.info, w->info);
+    identity_grant(&e->who, &w->login);
+    for (uint32_t i = 0; i < w->count; i++) {
+        uint64_t end_s = w->grants[i].sub.expires_s;
+        if (end_s != 0 && (e->channels_end_s == 0 || end_s < e->channels_end_s))
+            e->channels_end_s = end_s;
+    }
     dun_blob_set(&e->came_with, w->id);
     if (w->form == EVENTS_POLL) {
         proto_http_stream_head(s, "application/json", &e->held);

@@ -4,7 +4,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_EVENTS_H
 #define DUN_TRANSPORT_PROTOCOL_EVENTS_H
 
-#include "transport/hub/access/access.h"
+#include "transport/hub/access/login.h"
 
 enum {
     EVENTS_CHANNELS_MAX = 32, /* each event's id names them all */
@@ -23,12 +23,10 @@ struct events_wanted {
     struct dun_slice channels[EVENTS_CHANNELS_MAX];  /* distinct, of known namespaces */
     struct access_grant grants[EVENTS_CHANNELS_MAX]; /* one for each channel */
     uint32_t count;
-    struct dun_slice id;         /* where it goes on; empty: at the end */
-    struct dun_slice user, info; /* of its token */
-    uint64_t expires_s;          /* likewise; 0: never */
-    uint64_t channels_end_s;     /* when the first grant of a channel ends; 0: never */
-    uint32_t wait_s;             /* of a poll */
-    uint16_t extra_ping_s;       /* of a stream; see ping.h */
+    struct dun_slice id; /* where it goes on; empty: at the end */
+    struct login_grant login;
+    uint32_t wait_s;       /* of a poll */
+    uint16_t extra_ping_s; /* of a stream; see ping.h */
 };
 
 /* Answers the HTTP request of @s. The hub must have room for a client. */

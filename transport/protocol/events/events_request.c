@@ -141,78 +141,13 @@ static bool read_wait(struct session *s, struct dun_slice query, struct dun_buf 
 
 /* ---- rights ---- */
 
-static bool token_of(const struct http_request *req, struct dun_buf *scratch,
-                     struct dun_slice *token)
+static struct dun_slice token_of(const struct http_request *req, struct dun_buf *scratch)
 {
     struct dun_slice v;
     if (http_find(&req->headers, "Authorization", &v) && v.len > 7 &&
-        http_same(dun_slice(v.data, 7), "Bearer ")) {
-        *token = dun_slice(v.data + 7, v.len - 7);
-        return true;
-    }
-    return http_query(req->query, "token", scratch, token) == DUN_OK && token->len > 0;
-}
-
-/* Is @channel in @list, the `channels` or the `subs` of a token? *terms: its value in `subs`. */
-static bool names(struct dun_slice list, struct dun_slice channel, struct dun_slice *terms)
-{
-    struct dun_buf scratch = {0};
-    struct dun_slice name;
-    struct json_iter it;
-    struct json_member m;
-    bool found = false;
-    if (list.len > 0 && json_object(list, &it) == DUN_OK)
-        while (!found && json_next_member(&it, &m))
-            found = json_get_key(m.key, &scratch, &name) == DUN_OK && dun_slice_eq(name, channel);
-    if (found) *terms = m.value;
-    if (list.len > 0 && json_array(list, &it) == DUN_OK)
-        while (!found && json_next_item(&it, &m))
-            found =
-                json_get_string(m.value, &scratch, &name) == DUN_OK && dun_slice_eq(name, channel);
-    dun_buf_deinit(&scratch);
-    return found;
-}
-
-/* A subscription token grants its channel. A connection token grants the channels that it names, on
- * its terms, and else those that its user may have. */
-static dun_err decide(const struct session *s, const struct jwt_claims *c, struct dun_slice channel,
-                      bool resumes, struct access_grant *grant)
-{
-    struct access_request q = {.right = RIGHTS_SUBSCRIBE,
-                               .channel = channel,
-                               .session = s,
-                               .user = c->sub,
-                               .acl = c->channel.len == 0 ? c->acl : dun_slice("", 0),
-                               .stream = true,
-                               .resumes = resumes};
-    struct dun_slice terms = dun_slice("", 0);
-    struct dun_buf scratch = {0};
-    struct jwt_claims named = {0};
-    if (c->channel.len > 0) {
-        q.basis = ACCESS_BY_TOKEN;
-        q.terms = c;
-    } else if (names(c->subs, channel, &terms) || names(c->channels, channel, &terms)) {
-        q.basis = ACCESS_BY_SERVER;
-        q.terms = &named;
-    }
-    dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, &scratch, &named);
-    if (e == DUN_OK) e = access_decide(s->hub, &q, grant);
-    dun_buf_deinit(&scratch); /* the grant of a stream borrows nothing */
-    return e;
-}
-
-/* The whole stream ends with the first of its grants. */
-static dun_err grant_channel(const struct session *s, const struct jwt_claims *c,
-                             struct events_wanted *w, uint32_t i)
-{
-    struct access_grant *grant = &w->grants[i];
-    dun_err e = decide(s, c, w->channels[i], w->id.len > 0, grant);
-    if (e != DUN_OK) return e;
-    uint64_t end_s = grant->sub.expires_s;
-    if (end_s != 0 && (w->channels_end_s == 0 || end_s < w->channels_end_s))
-        w->channels_end_s = end_s;
-    grant->sub.expires_s = 0;
-    return DUN_OK;
+        http_same(dun_slice(v.data, 7), "Bearer "))
+        return dun_slice(v.data + 7, v.len - 7);
+    return http_query(req->query, "token", scratch, &v) == DUN_OK ? v : dun_slice("", 0);
 }
 
 static bool refuse_channel(struct session *s, const struct http_request *req,
@@ -228,34 +163,28 @@ static bool refuse_channel(struct session *s, const struct http_request *req,
     return false;
 }
 
-static bool check_rights(struct session *s, const struct http_request *req, struct dun_buf *scratch,
-                         struct events_wanted *w)
+static bool log_in(struct session *s, const struct http_request *req, struct dun_buf *scratch,
+                   struct events_wanted *w)
 {
-    struct dun_slice token;
-    struct jwt_claims claims = {0};
-    const struct hub_options *o = s->hub->options;
-    /* A stream cannot ask the backend, which may refuse the client. */
-    bool anonymous = o->anonymous_without_token && o->backend.urls[BACKEND_CONNECT] == NULL;
-    dun_err e = o->insecure || anonymous ? DUN_OK : DUN_E_DENIED;
-    if (token_of(req, scratch, &token)) {
-        e = token_verify(s, token, JWT_EITHER, &claims);
-        if (e == DUN_OK && o->no_anonymous_tokens && claims.sub.len + claims.channel.len == 0)
-            e = DUN_E_DENIED;
+    const struct login_request q = {.token = token_of(req, scratch),
+                                    .channels = w->channels,
+                                    .grants = w->grants,
+                                    .channel_count = w->count,
+                                    .resumes = w->id.len > 0};
+    enum login_result r = login_decide(s, &q, &w->login);
+    if (r == LOGIN_GRANTED) return true;
+    if (r == LOGIN_PEER_UNREADY || r == LOGIN_PEER_FULL) {
+        proto_http_no_room(s, req, r);
+        return false;
     }
-    uint32_t granted = 0;
-    if (e == DUN_OK) e = access_connection(s->hub, ACCESS_LOGIN, &claims, &w->expires_s);
-    dun_err refusal = DUN_OK;
-    while (e == DUN_OK && granted < w->count &&
-           (refusal = grant_channel(s, &claims, w, granted)) == DUN_OK)
-        granted++;
-    if (granted == w->count) {
-        w->user = claims.sub;
-        w->info = claims.info;
-        return true;
+    if (r == LOGIN_USER_FULL || r == LOGIN_USER_RATE) {
+        proto_http_later(s, req, "this user has too many connections, or connects too often\n");
+        return false;
     }
     proto_http_last(s); /* each try takes long; see token.c */
-    if (e == DUN_OK) return refuse_channel(s, req, w->channels[granted], refusal);
-    if (e != DUN_E_UNREADY)
+    if (r == LOGIN_CHANNEL_REFUSED)
+        return refuse_channel(s, req, w->login.refused_channel, w->login.channel_error);
+    if (r != LOGIN_TOKEN_UNREADY)
         return refuse(s, 401, "a valid token is needed: ?token=... or Authorization: Bearer ...\n");
     proto_http_later(s, req, "this peer has no key for the token yet; try again\n");
     return false;
@@ -277,10 +206,5 @@ void events_request(struct session *s, const struct http_request *req, struct du
         return;
     if (poll && !read_wait(s, req->query, scratch, &w)) return;
     if (!poll && !ping_read_interval(s, req, EVENTS_HEARTBEAT_S, &w.extra_ping_s)) return;
-    if (!check_rights(s, req, scratch, &w) || !proto_http_has_room(s, req)) return;
-    if (session_admit(s, w.user) != DUN_OK) {
-        proto_http_later(s, req, "this user has too many connections, or connects too often\n");
-        return;
-    }
-    events_begin(s, &w);
+    if (log_in(s, req, scratch, &w)) events_begin(s, &w);
 }
