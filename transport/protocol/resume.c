@@ -27,7 +27,8 @@ void resume_write(const struct session *s, struct dun_buf *out)
 {
     size_t start = out->len;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
-        if (!sub_terms(sub).gets_gaps || !sub_terms(sub).numbered || sub_is_placing(sub)) continue;
+        const struct sub_terms terms = sub_terms(sub);
+        if (!terms.gets_gaps || !terms.numbered || sub_is_placing(sub)) continue;
         if (out->len - start > RESUME_MAX) return;
         if (out->len > start) dun_buf_byte(out, ',');
         http_encode(out, sub_channel(sub));

@@ -117,24 +117,26 @@ static bool fits(const struct session *s, const struct sub_start *st)
 static void write_started(struct session *s, struct sub *sub, const struct sub_start *st)
 {
     if (!suits(s, st->msgs, st->count)) return;
+    const struct sub_terms terms = sub_terms(sub);
+    uint64_t tag = sub_tag(sub);
     struct dun_buf epoch = {0};
     (void)sub_write_position(sub, &epoch);
-    struct cmd_subscribe_result r = {.recoverable = sub_terms(sub).recoverable,
-                                     .positioned = sub_terms(sub).positioned,
-                                     .was_recovering = (sub_tag(sub) & CENTRIFUGE_RECOVERING) != 0,
-                                     .recovered = st->recovered && sub_terms(sub).recoverable,
-                                     .delta = sub_terms(sub).has_encoding,
+    struct cmd_subscribe_result r = {.recoverable = terms.recoverable,
+                                     .positioned = terms.positioned,
+                                     .was_recovering = (tag & CENTRIFUGE_RECOVERING) != 0,
+                                     .recovered = st->recovered && terms.recoverable,
+                                     .delta = terms.has_encoding,
                                      .expires = sub_expires_s(sub) != 0 &&
-                                                (sub_tag(sub) & CENTRIFUGE_BY_TOKEN) != 0,
-                                     .data = sub_terms(sub).data,
+                                                (tag & CENTRIFUGE_BY_TOKEN) != 0,
+                                     .data = terms.data,
                                      .gap_from = st->gap.from,
                                      .gap_to = st->gap.to};
     if (r.expires) r.ttl_s = token_ttl(s->hub, sub_expires_s(sub), 0);
     if (st->gap.reason != HUB_GAP_NONE) r.gap = dun_slice_str(hub_gap_text(st->gap.reason));
-    if (sub_terms(sub).positioned) {
+    if (terms.positioned) {
         r.epoch = dun_buf_view(&epoch);
         r.offset = st->from;
-        r.sparse = sub_terms(sub).sparse;
+        r.sparse = terms.sparse;
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     sub_reply_holds(sub, st, count == st->count);
@@ -144,18 +146,17 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
         if (sub_wants(sub, st->msgs[i])) pubs[r.publication_count++] = pubs[i];
     }
     r.publications = pubs;
-    if ((sub_tag(sub) & CENTRIFUGE_BY_API) != 0) {
+    if ((tag & CENTRIFUGE_BY_API) != 0) {
         struct cmd_push p = {
             .type = CMD_PUSH_SUBSCRIBE, .channel = sub_channel(sub), .subscribe = &r};
         if (s->encoding->precede != NULL) s->encoding->precede(s, NULL);
         centrifuge_conn_push(s, &p);
-    } else if ((sub_tag(sub) & CENTRIFUGE_BY_SERVER) != 0) {
+    } else if ((tag & CENTRIFUGE_BY_SERVER) != 0) {
         struct centrifuge_conn *conn = centrifuge_conn(s);
         conn->framing->codec->write_sub(&conn->extra->joining->subs, sub_channel(sub), &r);
         if (centrifuge_subs_begun(s)) centrifuge_login_accept(s, conn->extra->joining->id);
     } else {
-        struct cmd_result result = {
-            .id = (uint32_t)sub_tag(sub), .type = CMD_SUBSCRIBE, .subscribe = r};
+        struct cmd_result result = {.id = (uint32_t)tag, .type = CMD_SUBSCRIBE, .subscribe = r};
         centrifuge_conn_reply(s, &result);
     }
     sub_drop_data(sub);

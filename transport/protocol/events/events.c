@@ -64,11 +64,12 @@ static void finish(struct session *s, uint32_t within_s)
 
 /* ---- events ---- */
 
-static struct dun_slice write_id(char out[ID_MAX], uint64_t epoch_now, uint64_t seq)
+static struct dun_slice write_id(char out[ID_MAX], struct sub_position at)
 {
     char epoch[SUB_EPOCH_MAX];
-    sub_epoch_text(epoch_now, epoch);
-    return dun_slice(out, (size_t)snprintf(out, ID_MAX, "%s:%llu", epoch, (unsigned long long)seq));
+    sub_epoch_text(at.epoch, epoch);
+    return dun_slice(out,
+                     (size_t)snprintf(out, ID_MAX, "%s:%llu", epoch, (unsigned long long)at.seq));
 }
 
 /* Frees @data. Only EVENTS_ONE has its @id here; see precede() for the others. */
@@ -106,7 +107,7 @@ static void write_shown(enum events_form form, struct dun_slice channel, const s
                         uint64_t epoch, bool history, struct dun_buf *out)
 {
     char text[ID_MAX];
-    struct dun_slice id = history ? write_id(text, epoch, m->seq) : none;
+    struct dun_slice id = history ? write_id(text, (struct sub_position){epoch, m->seq}) : none;
     struct dun_buf data = {0};
     if (payload_is_binary(m->data)) {
         write_gap(out, form, id, channel,
@@ -170,8 +171,7 @@ static void send_gap(struct session *s, const struct sub *sub, const struct sub_
     struct dun_buf b = {0};
     char id[ID_MAX];
     precede(s, NULL);
-    write_gap(&b, e->form, write_id(id, sub_position(sub).epoch, sub_position(sub).seq),
-              sub_channel(sub), gap);
+    write_gap(&b, e->form, write_id(id, sub_position(sub)), sub_channel(sub), gap);
     emit(s, &b);
 }
 
@@ -192,7 +192,7 @@ static struct dun_slice advance_id(struct session *s, char id[ID_MAX], bool *mov
     const struct sub *sub = sub_first(s);
     *moved = sub_advance_idle(s);
     if (!*moved || e->form != EVENTS_ONE) return none;
-    return write_id(id, sub_position(sub).epoch, sub_position(sub).seq);
+    return write_id(id, sub_position(sub));
 }
 
 /* A client that has asked for an interval learns here which one it got. */
@@ -417,11 +417,11 @@ static void started(struct session *s, struct sub *sub, const struct sub_start *
     }
     if (st->gap.reason != HUB_GAP_NONE) {
         struct sub_gap skipped = st->gap;
-        if (skipped.to < sub_position(sub).seq)
-            skipped.to = sub_position(sub).seq; /* it goes on at the newest message */
+        uint64_t seq = sub_position(sub).seq;
+        if (skipped.to < seq) skipped.to = seq; /* it goes on at the newest message */
         send_gap(s, sub, &skipped);
     } else if (e->form == EVENTS_ONE && sub_terms(sub).numbered) {
-        send_position(s, write_id(id, sub_position(sub).epoch, sub_position(sub).seq));
+        send_position(s, write_id(id, sub_position(sub)));
     }
     if (--e->unbegun == 0) all_begun(s);
 }
