@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_PRESENCE_QUERY_H
 #define DUN_TRANSPORT_PRESENCE_QUERY_H
 
-#include "transport/hub/cursor/cursor.h"
+#include "transport/hub/cursor/sub.h"
 #include "transport/presence/row.h"
 
 /* What is asked, about which subject, and the type of the rows (row.h). The numbers are on the

@@ -6,7 +6,7 @@
 #include "transport/codec/centrifuge/api.h"
 #include "transport/codec/centrifuge/cmd.h"
 #include "transport/codec/verdict.h"
-#include "transport/hub/log/history.h"
+#include "transport/hub/client.h"
 #include "transport/presence/query.h"
 
 /* It borrows from @m. @history: the channel keeps one, so the publication has an offset. */

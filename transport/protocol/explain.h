@@ -5,7 +5,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_EXPLAIN_H
 #define DUN_TRANSPORT_PROTOCOL_EXPLAIN_H
 
-#include "transport/hub/access/access.h"
+#include "transport/hub/client.h"
 
 enum { EXPLAIN_SIZE = 320 };
 

@@ -12,8 +12,6 @@
 #include "base/assert.h"
 #include "transport/codec/forwarded.h"
 #include "transport/codec/sse.h"
-#include "transport/hub/access/rights.h"
-#include "transport/hub/options.h"
 
 enum {
     ANSWER_S = 60,            /* for the cluster; its own deadlines come long before */

@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_PROTOCOL_HTTP_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/access/login.h"
+#include "transport/hub/client.h"
 
 enum {
     PROTO_HTTP_RETRY_MS = 500, /* after which an EventSource connects again */

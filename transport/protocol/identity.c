@@ -1,8 +1,6 @@
 /* transport/protocol/identity.c: see the header. */
 #include "transport/protocol/identity.h"
 
-#include "transport/hub/access/access.h"
-
 #include <sodium.h>
 
 void identity_init(struct identity *who)

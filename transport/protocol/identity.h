@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_IDENTITY_H
 #define DUN_TRANSPORT_PROTOCOL_IDENTITY_H
 
-#include "transport/hub/access/login.h"
+#include "transport/hub/client.h"
 
 enum { IDENTITY_UUID_BYTES = 16 };
 

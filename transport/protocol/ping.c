@@ -2,7 +2,6 @@
 #include "transport/protocol/ping.h"
 
 #include "transport/codec/json.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/http.h"
 
 _Static_assert(DUN_PING_S_MAX <= UINT16_MAX, "an interval is kept in 16 bits");

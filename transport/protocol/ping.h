@@ -7,7 +7,7 @@
 #define DUN_TRANSPORT_PROTOCOL_PING_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/session.h"
+#include "transport/hub/client.h"
 #include "transport/protocol/identity.h"
 
 /* *interval_s: the seconds between extra pings, within the operator's limit and below @usual_s;

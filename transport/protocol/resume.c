@@ -2,7 +2,6 @@
 #include "transport/protocol/resume.h"
 
 #include "transport/codec/json.h"
-#include "transport/hub/cursor/sub.h"
 
 static const struct dun_slice unknown = {(const uint8_t *)"?", 1};
 

@@ -6,7 +6,7 @@
 #define DUN_TRANSPORT_PROTOCOL_RESUME_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/client.h"
 
 enum { RESUME_MAX = 4096 /* bytes; it has to pass the limits of balancers on one header */ };
 

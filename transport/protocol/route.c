@@ -1,7 +1,6 @@
 /* transport/protocol/route.c: finds the handler of an HTTP request. */
 #include "transport/protocol/route.h"
 
-#include "transport/hub/options.h"
 #include "transport/protocol/admin/admin.h"
 #include "transport/protocol/admin/browser.h"
 #include "transport/protocol/admin/dashboard.h"

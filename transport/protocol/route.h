@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_ROUTE_H
 #define DUN_TRANSPORT_PROTOCOL_ROUTE_H
 
-#include "transport/hub/protocol.h"
+#include "transport/hub/client.h"
 
 /* The first protocol of a client connection. WebSockets and event streams take it over. */
 extern const struct protocol protocol_http;

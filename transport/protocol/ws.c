@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "transport/codec/deflate.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/http.h"
 

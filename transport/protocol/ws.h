@@ -6,7 +6,7 @@
 #include "base/rate.h"
 #include "transport/codec/arrived.h"
 #include "transport/codec/ws.h"
-#include "transport/hub/session.h"
+#include "transport/hub/client.h"
 
 /* The first member of s->state. */
 struct proto_ws {

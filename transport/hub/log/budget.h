@@ -22,11 +22,6 @@ enum {
     BUDGET_LINGER_MS = 30000    /* as long as the node keeps a channel without subscribers */
 };
 
-/* The reason that a refused client gets. It fits into a WebSocket's close frame. */
-#define BUDGET_REFUSAL                                                                       \
-    "too many channels: this edge has no room for more of yours; unsubscribe from some, or " \
-    "retry later or at another peer"
-
 struct budget_payer {
     struct dun_slice user; /* if it is empty, the address pays; for IPv6, its /64 network */
     struct dun_ip ip;

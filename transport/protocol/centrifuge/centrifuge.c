@@ -4,8 +4,6 @@
 
 #include "store/pattern.h"
 #include "transport/codec/centrifuge/cmd_split.h"
-#include "transport/hub/conn/flow.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_cmd.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"

@@ -3,7 +3,7 @@
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/session.h"
+#include "transport/hub/client.h"
 #include "transport/protocol/centrifuge/centrifuge_framing.h"
 
 /* The session speaks this protocol from now on; the caller has answered the head of @req.

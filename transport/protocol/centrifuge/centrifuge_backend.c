@@ -4,8 +4,6 @@
 #include "base/alloc.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
-#include "transport/hub/access/token.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/convert.h"
 
 enum {

@@ -3,7 +3,7 @@
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_CMD_H
 
 #include "transport/codec/centrifuge/cmd.h"
-#include "transport/hub/cursor/sub.h"
+#include "transport/hub/client.h"
 
 void centrifuge_cmd_run(struct session *s, const struct cmd *c);
 /* started() and replied() of struct protocol. */

@@ -2,8 +2,6 @@
 #include "transport/protocol/centrifuge/centrifuge_conn.h"
 
 #include "base/alloc.h"
-#include "transport/hub/cursor/sub.h"
-#include "transport/hub/options.h"
 #include "transport/presence/control.h"
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/convert.h"

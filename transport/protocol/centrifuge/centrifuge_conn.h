@@ -5,8 +5,7 @@
 
 #include "base/assert.h"
 #include "base/rate.h"
-#include "transport/hub/access/access.h"
-#include "transport/hub/bus/relay.h"
+#include "transport/hub/client.h"
 #include "transport/protocol/centrifuge/centrifuge_framing.h"
 #include "transport/protocol/identity.h"
 #include "transport/protocol/ws.h"

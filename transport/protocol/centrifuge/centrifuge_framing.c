@@ -7,7 +7,6 @@
 #include "transport/codec/fossil.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/sse.h"
-#include "transport/hub/cursor/shown.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"
 #include "transport/protocol/ws.h"

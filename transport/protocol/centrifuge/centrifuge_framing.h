@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_FRAMING_H
 
 #include "transport/codec/centrifuge/cmd.h"
-#include "transport/hub/protocol.h"
+#include "transport/hub/client.h"
 
 /* How a subscription gets its messages: as they are; or, if it takes changes, as texts, of which
  * each may be told as what has changed since the one before. */

@@ -7,8 +7,6 @@
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/centrifuge/cmd_pb.h"
 #include "transport/codec/centrifuge/cmd_split.h"
-#include "transport/hub/bus/relay.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge.h"
 #include "transport/protocol/http.h"
 #include "transport/protocol/ping.h"

@@ -5,7 +5,7 @@
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_HTTP_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/session.h"
+#include "transport/hub/client.h"
 
 /* Both are a proto_http_handler. */
 void centrifuge_http_connection(struct session *s, const struct http_request *req);

@@ -1,10 +1,6 @@
 /* transport/protocol/centrifuge/centrifuge_login.c: see the header. */
 #include "transport/protocol/centrifuge/centrifuge_login.h"
 
-#include "transport/hub/access/acl.h"
-#include "transport/hub/access/token.h"
-#include "transport/hub/cursor/sub.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
 #include "transport/protocol/convert.h"

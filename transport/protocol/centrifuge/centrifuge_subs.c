@@ -3,8 +3,6 @@
 
 #include "base/alloc.h"
 #include "transport/codec/centrifuge/api.h"
-#include "transport/hub/log/budget.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"
 

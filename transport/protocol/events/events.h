@@ -4,7 +4,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_EVENTS_H
 #define DUN_TRANSPORT_PROTOCOL_EVENTS_H
 
-#include "transport/hub/access/login.h"
+#include "transport/hub/client.h"
 
 enum {
     EVENTS_CHANNELS_MAX = 32, /* each event's id names them all */

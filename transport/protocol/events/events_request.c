@@ -4,9 +4,6 @@
 
 #include "store/pattern.h"
 #include "transport/codec/json.h"
-#include "transport/hub/access/token.h"
-#include "transport/hub/log/log.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/events/events.h"
 #include "transport/protocol/explain.h"
 #include "transport/protocol/http.h"

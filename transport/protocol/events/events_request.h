@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_PROTOCOL_EVENTS_REQUEST_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/session.h"
+#include "transport/hub/client.h"
 
 /* A proto_http_handler. @rest: of the path, "/CHANNEL" or empty. */
 void events_request(struct session *s, const struct http_request *req, struct dun_slice rest,
