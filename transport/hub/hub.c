@@ -61,6 +61,8 @@ void hub_set_options(struct hub *h, const struct hub_options *options)
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         c->ns = options->namespaces + (c->ns - old);
         if (!c->log.source->standalone) c->history = hub_namespace_has_history(c->ns);
+        DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel)
+            sub_reload(sub);
     }
     h->options = options;
 }

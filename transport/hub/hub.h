@@ -404,13 +404,12 @@ struct hub_channel {
     struct hub_log log;
     uint32_t sub_count;
     uint32_t name_len;
-    bool history : 1;   /* it keeps one; a reload may change that */
-    bool opening : 1;   /* its source has not finished opening it */
-    bool charged : 1;   /* this worker holds it in ops.budget */
-    bool has_parts : 1; /* it is a pattern over a feed, and has no log of its own; see parts.h */
-    bool is_part : 1;   /* it is a log of such a pattern, which clients and operators do not see */
-    bool
-        has_rounds : 1; /* it is in a tree or is a part, so its log may have many channels; see round.h */
+    bool history : 1;    /* it keeps one; a reload may change that */
+    bool opening : 1;    /* its source has not finished opening it */
+    bool charged : 1;    /* this worker holds it in ops.budget */
+    bool has_parts : 1;  /* it is a pattern over a feed, and has no log of its own; see parts.h */
+    bool is_part : 1;    /* it is a log of such a pattern, which clients and operators do not see */
+    bool has_rounds : 1; /* it is in a tree or is a part; see round.h */
     /* The id of its open, without the worker; 0 if there was none. */
     uint64_t open_id : CACHE_ID_BITS;
     struct store_msg *last; /* delivered last, where messages may be told as changes */

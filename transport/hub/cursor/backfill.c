@@ -76,7 +76,7 @@ static bool take_page(struct hub *h, struct backfill *b, const struct log_page *
         return true;
     }
     uint64_t newest = page->count > 0 ? page->msgs[page->count - 1]->seq : 0;
-    uint64_t reached = b->sub->channel->log.source->sparse ? pos->seq : newest;
+    uint64_t reached = b->sub->owed.dense ? newest : pos->seq;
     bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= reached);
     if (!within || reached <= b->after || reached > b->last) return false;
     if (DUN_MUTATE(MUTATION_STEP_IS_ALL)) reached = b->last;

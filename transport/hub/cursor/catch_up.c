@@ -27,7 +27,7 @@ static void lose(struct sub *sub, struct sub_gap gap)
         sub_interrupt(sub, gap.reason);
     } else if (sub->owed.gaps) {
         tell_lost(sub, &gap);
-    } else if (new_epoch && (sub->channel->log.source->sparse || gap.to <= sub->seq)) {
+    } else if (new_epoch && (!sub->owed.dense || gap.to <= sub->seq)) {
         sub_skip_gap(sub, &gap); /* the seqs show no loss, and the client knows of no epochs */
         if (!sub->owed.value) sub_set_state(sub, CURSOR_LIVE); /* see sub_after_gap() */
     } else if (new_epoch || sub_is_plain(sub)) {

@@ -12,8 +12,7 @@ struct sub_extra {
     uint64_t expires_s;                  /* wall clock; 0 = never */
     const struct hub_encoding *encoding; /* of its messages; NULL: that of the session */
     struct waiter *parked;               /* sub_start() has not answered yet */
-    struct pager
-        *pager; /* a backfill or a round, which the cursor sends before it goes on in the log */
+    struct pager *pager;                 /* of its backfill or its round */
     struct parts *parts;        /* of a pattern over a feed, in the whole and in each part */
     struct dun_blob *filter;    /* of messages, see filter.h; NULL: it gets all */
     struct dun_blob *chan_info; /* JSON of its token; NULL = none */
@@ -30,12 +29,13 @@ enum cursor_state {
     CURSOR_PARTS    /* it reads no log, because its parts do (parts.h) */
 };
 
-/* What a subscription is owed. This is settled before its reply, and a reload does not change it. */
+/* What a subscription is owed. This is settled before its reply. A reload changes only the last two. */
 struct sub_owed {
-    bool numbers : 1; /* its messages bear their positions */
-    bool gaps : 1;    /* it is told when it misses messages */
-    bool
-        restart : 1; /* a loss ends it, and its next subscribe tells the gap and brings the values */
+    bool numbers : 1;   /* its messages bear their positions */
+    bool gaps : 1;      /* it is told when it misses messages */
+    bool dense : 1;     /* the seqs of its log are consecutive, so a jump is a loss */
+    bool moves : 1;     /* it is told if its key has been in another partition */
+    bool restart : 1;   /* a loss ends it, and its next subscribe brings the values */
     bool conflated : 1; /* only the newest message of each channel; see conflate.h */
     bool batches : 1;   /* it is conflated, and its log may have many channels; see round.h */
     bool newest : 1;    /* after an absence, the newest message makes up for the others */
@@ -108,7 +108,7 @@ static inline bool sub_needs_only_newest(const struct sub *sub)
  * newest message is the channel's state, that is before this message, unless it is known to be gone. */
 static inline uint64_t sub_after_gap(const struct sub *sub, const struct store_position *pos)
 {
-    bool is_state = sub->owed.value && !sub->channel->log.source->sparse;
+    bool is_state = sub->owed.value && sub->owed.dense;
     return is_state && (pos->first_seq <= pos->seq || pos->partial) ? pos->seq - 1 : log_end(pos);
 }
 
@@ -120,6 +120,7 @@ bool sub_any_behind(const struct session *s);
  * subscription may be gone afterwards. */
 uint32_t sub_catch_up(struct sub *sub, uint32_t max);
 
+void sub_reload(struct sub *sub); /* its namespace has new options */
 /* Frees the pager, unless @next has one. */
 void sub_set_state(struct sub *sub, enum cursor_state next);
 void sub_check(const struct sub *sub); /* asserts that its other fields agree with its state */
@@ -135,8 +136,8 @@ void sub_unpark(struct sub *sub);     /* frees sub->extra->parked, if it is set 
 void sub_drop_pager(struct sub *sub); /* only while it is being placed */
 /* Its pager has got a page, or has failed. Lets its subscribe or its cursor go on, which may end it. */
 void sub_paged(struct sub *sub);
-void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none of it is set */
 struct log_query sub_query(const struct sub *sub); /* with the position of the cursor */
 /* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
 void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq);
+
 #endif

@@ -111,6 +111,7 @@ static bool send_run(struct sub *sub, struct store_msg *const *run, uint32_t cou
  * so offer each message too; those that have the run ignore it. */
 static bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t count)
 {
+    DUN_ASSERT(count > 1 && count <= RUN_MAX && run[count - 1]->epoch == run[0]->epoch);
     struct hub_encoded encoded = {0};
     bool all = true;
     DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel)
@@ -124,7 +125,7 @@ static void offer_plain(struct sub *sub, struct store_msg *m, struct hub_encoded
     struct session *s = sub->owner;
     if (log_is_hole(m) || s->quiet) {
         sub_skip_to(sub, m->epoch, m->seq);
-    } else if (m->prev_seq > sub->seq && !sub->channel->log.source->sparse) {
+    } else if (m->prev_seq > sub->seq && sub->owed.dense) {
         sub_fall_behind(sub); /* the messages that follow a snapshot come before its hub_resync() */
     } else if (s->blocked && s->out_bytes > room_without_history(s)) {
         send_too_slow(s);
@@ -158,7 +159,7 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
     if (sub->state == CURSOR_VALUES) sub->extra->pager->news = true;
     /* A client that gets no gaps knows of no epochs, so only the seqs have to adjoin. No log keeps @m
      * for a plain cursor, so that takes it even if it has yet to compare with the log. */
-    bool follows = !sub->owed.gaps && m->prev_seq == sub->seq && !sub->channel->log.source->sparse;
+    bool follows = !sub->owed.gaps && m->prev_seq == sub->seq && sub->owed.dense;
     if (sub->state != CURSOR_LIVE && !(follows && sub_is_plain(sub))) return;
     if (m->epoch == sub->epoch && m->seq <= sub->seq) return;
     if (sub_is_plain(sub)) {
@@ -168,8 +169,8 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
     bool adjoins = m->prev_seq <= sub->seq ||
                    (m->prev_guessed && !hub_log_has_skipped(s->hub, &sub->channel->log));
-    adjoins |=
-        sub->owed.conflated && !log_is_hole(m) && !m->is_alias; /* a pattern has other channels */
+    /* A conflated cursor may skip, but not in a pattern, which has other channels. */
+    adjoins |= sub->owed.conflated && !log_is_hole(m) && !m->is_alias;
     bool next = (follows || (m->epoch == sub->epoch && adjoins)) && !log_is_hole(m);
     uint32_t max = sub->channel->history ? send_room(sub) : room_without_history(s);
     bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);
@@ -180,7 +181,7 @@ static void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *
     }
     if (room && send_conflated(sub, m, encoded)) return;
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
-    if (sub->channel->log.source->sparse && m->epoch == sub->epoch && adjoins)
+    if (!sub->owed.dense && m->epoch == sub->epoch && adjoins)
         sub_skip_to(sub, sub->epoch, m->seq - 1);
     sub_fall_behind(sub);
 }
@@ -200,14 +201,14 @@ static void sub_take_notice(struct sub *sub, const struct store_msg *notice)
             sub_skip_to(sub, sub->epoch, notice->passed_seq);
         return;
     }
-    bool sparse = sub->channel->log.source->sparse;
     bool same_epoch = notice->epoch == sub->epoch, skips = notice->prev_seq > sub->seq;
     /* The log may be ahead of this worker, so a cursor that has lost nothing must not read it: without
      * history it would find a gap. But only the log shows whether a feed's key has been elsewhere. */
     bool may_have_moved =
-        sub->channel->log.source->fed && !sub_is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
+        sub->owed.moves && !sub_is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
     if (same_epoch && !skips && !may_have_moved) return;
-    if (!same_epoch && sub_is_plain(sub) && sub->state == CURSOR_LIVE && (sparse || !skips))
+    if (!same_epoch && sub_is_plain(sub) && sub->state == CURSOR_LIVE &&
+        (!sub->owed.dense || !skips))
         sub_skip_to(sub, notice->epoch, notice->prev_seq);
     else
         sub_fall_behind(sub);

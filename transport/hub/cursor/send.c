@@ -12,7 +12,6 @@ enum {
     PARTS_ADVANCE_MS = 5000 /* between two looks at how far the idle parts of a pattern may move */
 };
 
-/* The unsent bytes above which the cursor of @sub waits in its log. */
 uint32_t send_room(const struct sub *sub)
 {
     return session_out_room(sub->owner, sub->owed.conflated ? CONFLATE_UNSENT_MAX : SEND_SOFT_MAX);
@@ -118,11 +117,6 @@ void send_bytes(struct session *s, struct dun_blob *blob)
     if (s->out_recent / SESSION_STRIDE != strides && s->proto->stride != NULL) s->proto->stride(s);
 }
 
-/* @epoch: of the log where it holds @m. After a loss the log continues in a new epoch, and the
- * remaining messages of the old one belong to both: a client that reads them now resumes with the
- * new epoch.
- * false: the encoding cannot carry @m, so the caller must close the session (HUB_CLOSE_UNSUITED)
- * when it no longer needs @sub, which that frees. */
 bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
                   const struct hub_encoding *by, struct dun_blob **blob)
 {
@@ -153,7 +147,6 @@ const struct hub_encoding *sub_encoding(const struct sub *sub)
     return sub->extra->encoding != NULL ? sub->extra->encoding : sub->owner->encoding;
 }
 
-/* Returns true if @m passes the filter of @sub. @about keeps the parsed tags for other subscribers. */
 bool send_passes_filter(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about)
 {
     if (sub->extra->filter == NULL) return true;

@@ -26,12 +26,19 @@ struct hub_encoded {
 struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered);
 void hub_encoded_deinit(struct hub_encoded *e);
 
+/* The unsent bytes above which the cursor of @sub waits in its log. */
 uint32_t send_room(const struct sub *sub);
 /* If one of these returns false, the cursor waits: for a confirmation (flow.h), or for sub_wake(). */
 bool send_window_admits(const struct sub *sub, const struct store_msg *m);
 bool send_protocol_admits(struct sub *sub, const struct store_msg *m);
+/* Returns true if @m passes the filter of @sub. @about keeps the parsed tags for other subscribers. */
 bool send_passes_filter(const struct sub *sub, const struct store_msg *m,
                         struct hub_encoded *about);
+/* @epoch: of the log where it holds @m. After a loss the log continues in a new epoch, and the
+ * remaining messages of the old one belong to both: a client that reads them now resumes with the
+ * new epoch.
+ * false: the encoding cannot carry @m, so the caller must close the session (HUB_CLOSE_UNSUITED)
+ * when it no longer needs @sub, which that frees. */
 bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
                   const struct hub_encoding *by, struct dun_blob **blob);
 void send_bytes(struct session *s, struct dun_blob *blob);

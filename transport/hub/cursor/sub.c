@@ -24,7 +24,7 @@ struct sub_extra *sub_extra(struct sub *sub)
     return sub->own_extra;
 }
 
-void sub_trim_extra(struct sub *sub)
+static void sub_trim_extra(struct sub *sub)
 {
     if (sub->extra == &no_extra || memcmp(sub->extra, &no_extra, sizeof no_extra) != 0) return;
     dun_free(sub->own_extra);
@@ -75,6 +75,8 @@ void sub_check(const struct sub *sub)
     const struct pages_budget *budget = x->pager == NULL ? NULL : x->pager->budget;
     const struct sub *whole = x->parts == NULL ? NULL : x->parts->whole;
     DUN_ASSERT(!sub->owed.conflated || (sub->owed.numbers && x->filter == NULL));
+    DUN_ASSERT(sub->owed.dense !=
+               sub->channel->log.source->sparse); /* whichever source it has now */
     DUN_ASSERT(sub->owed.gaps || !sub->positioned);
     DUN_ASSERT(sub->owed.conflated || !sub->had_turn);
     DUN_ASSERT(sub->channel->is_part == (whole != NULL && whole != sub));
@@ -120,27 +122,34 @@ void sub_paged(struct sub *sub)
 
 /* ---- life ---- */
 
-static struct sub_owed owed_of(const struct sub *sub, bool history)
+void sub_reload(struct sub *sub)
 {
     const struct hub_channel *c = sub->channel;
+    sub->owed.newest = !c->is_part && (sub->owed.conflated || c->ns->force_recovery_mode != 0);
+    sub->owed.value = sub->owed.conflated || c->ns->last_value;
+}
+
+static void settle_owed(struct sub *sub, bool history)
+{
+    const struct hub_channel *c = sub->channel;
+    DUN_ASSERT(sub->state == CURSOR_PLACING && sub->extra->parked == NULL);
     /* The newest message may not pass a filter. */
     bool conflated =
         history && c->ns->conflation_ms != 0 && sub->extra->filter == NULL && !c->has_parts;
-    return (struct sub_owed){.numbers = history || c->is_part,
-                             .gaps = sub->positioned,
-                             .restart = c->has_rounds,
-                             .conflated = conflated,
-                             .batches = conflated && c->has_rounds,
-                             .newest =
-                                 !c->is_part && (conflated || c->ns->force_recovery_mode != 0),
-                             .value = conflated || c->ns->last_value};
+    sub->owed = (struct sub_owed){.numbers = history || c->is_part,
+                                  .gaps = sub->positioned,
+                                  .dense = !c->log.source->sparse,
+                                  .moves = c->log.source->fed,
+                                  .restart = c->has_rounds,
+                                  .conflated = conflated,
+                                  .batches = conflated && c->has_rounds};
+    sub_reload(sub);
 }
 
 void sub_set_delivery(struct sub *sub, struct dun_slice filter, const struct hub_encoding *encoding)
 {
-    DUN_ASSERT(sub->state == CURSOR_PLACING && sub->extra->parked == NULL);
     if (filter.len > 0) dun_blob_set(&sub_extra(sub)->filter, filter);
-    if (filter.len > 0) sub->owed = owed_of(sub, sub->owed.numbers);
+    if (filter.len > 0) settle_owed(sub, sub->owed.numbers);
     if (encoding != NULL) sub_extra(sub)->encoding = encoding;
 }
 
@@ -207,7 +216,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     sub->announced = o->announced;
     sub->joins = o->joins;
     sub->extra = &no_extra;
-    sub->owed = owed_of(sub, c->history);
+    settle_owed(sub, c->history);
     sub_renew(sub, o);
     if (o->data.len > 0) dun_blob_set(&sub_extra(sub)->data, o->data);
     dun_slist_prepend(&s->subs, &sub->in_session);
@@ -225,6 +234,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
 bool sub_add_part(struct sub *whole, struct dun_slice name)
 {
     struct parts *p = whole->extra->parts;
+    DUN_ASSERT(whole->state == CURSOR_PLACING && p->count < PARTS_MAX);
     struct hub_channel *c = hub_channel(whole->owner, name, whole->channel->ns);
     if (c == NULL) return false;
     struct sub *part = p->at[p->count++] = dun_malloc(sizeof *part);
@@ -235,7 +245,7 @@ bool sub_add_part(struct sub *whole, struct dun_slice name)
                          .positioned = whole->positioned};
     sub_extra(part)->parts = p;
     if (whole->extra->filter != NULL) sub_extra(part)->filter = dun_blob_ref(whole->extra->filter);
-    part->owed = owed_of(part, whole->owed.numbers);
+    settle_owed(part, whole->owed.numbers);
     dun_list_prepend(&c->subs, &part->in_channel);
     c->sub_count++;
     return true;

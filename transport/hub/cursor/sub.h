@@ -50,10 +50,9 @@ struct sub_terms {
     bool numbered;                /* its messages bear their positions */
     bool gets_gaps;               /* it is told when it misses messages */
     bool sparse;                  /* its offsets may skip although nothing is lost */
-    bool
-        has_parts; /* it is a pattern over a feed, whose epoch only sub_write_position() can tell */
-    bool has_encoding;     /* of its own; see sub_set_delivery() */
-    struct dun_slice data; /* until sub_drop_data() */
+    bool has_parts;               /* only sub_write_position() can tell its epoch; see parts.h */
+    bool has_encoding;            /* of its own; see sub_set_delivery() */
+    struct dun_slice data;        /* until sub_drop_data() */
 };
 
 /* The last message that was added to the client's output. */

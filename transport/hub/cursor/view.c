@@ -32,7 +32,7 @@ struct sub_terms sub_terms(const struct sub *sub)
                               .positioned = sub->positioned,
                               .numbered = sub->owed.numbers,
                               .gets_gaps = sub->owed.gaps,
-                              .sparse = sub->channel->log.source->sparse || sub->owed.conflated,
+                              .sparse = !sub->owed.dense || sub->owed.conflated,
                               .has_parts = sub->channel->has_parts,
                               .has_encoding = sub->extra->encoding != NULL,
                               .data = dun_blob_text(sub->extra->data)};
