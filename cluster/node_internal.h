@@ -1,5 +1,5 @@
 /* cluster/node_internal.h: the parts of a node, for cluster/node*.c only.
- * No part calls the node, and no two parts call each other; ARCHITECTURE.md shows their order.
+ * No part calls the node, and no two parts call each other; cluster/README.md shows their order.
  * After each call that may reach a group, the node calls node_drain(). */
 #ifndef DUN_CLUSTER_NODE_INTERNAL_H
 #define DUN_CLUSTER_NODE_INTERNAL_H
