@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/retention/evict.h"
 #include "store/record.h"
+#include "store/retention/evict.h"
 #include "store/tree.h"
 
 enum { FULL_SHARE = 256 /* a limit with less than this part free is reached */ };

@@ -35,7 +35,7 @@ enum { HUB_CLIENT_ID_MAX = 37 /* with the NUL */ };
 /* How messages look on the wire. Sessions with the same encoding share the bytes of a message. */
 struct hub_encoding {
     /* Appends @m. @by: this struct, which may be part of a larger one. @epoch: of the log that
-     * holds @m, which may be newer than the message (sub.c). @history: see sub.numbered; the
+     * holds @m, which may be newer than the message (send.h). @history: see sub_terms; the
      * client counts positions. Appends nothing if the encoding cannot carry the message; then its
      * subscribers are closed (HUB_CLOSE_UNSUITED).
      * @before: the message before it in the channel, only if this encoding is the `changes` of

@@ -239,7 +239,7 @@ static void on_token_due(rd_kafka_t *rk, const char *config, void *opaque)
 {
     (void)config;
     const struct kafka_client *c = opaque;
-    login_refresh(rk, c->options);
+    kafka_login_refresh(rk, c->options);
 }
 
 /* Takes @conf, which has no interceptors. */

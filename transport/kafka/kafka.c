@@ -114,7 +114,7 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
         sends |= o->rules[i].out;
     /* A token file may appear later, and the peer has more to serve than Kafka. */
     bool token_may_come = conf_needs_token(o);
-    if (!token_may_come && !login_check(o, why, why_size)) return DUN_E_CONFIG;
+    if (!token_may_come && !kafka_login_check(o, why, why_size)) return DUN_E_CONFIG;
     struct kafka *k = dun_calloc(1, sizeof *k);
     k->options = *o;
     k->ops = *ops;
@@ -139,7 +139,7 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
 
 dun_err kafka_check(const struct kafka_options *o, char *why, size_t why_size)
 {
-    if (!login_check(o, why, why_size)) return DUN_E_CONFIG;
+    if (!kafka_login_check(o, why, why_size)) return DUN_E_CONFIG;
     struct kafka *k;
     struct kafka_options *offline = dun_malloc(sizeof *offline); /* too large for the stack */
     *offline = *o;

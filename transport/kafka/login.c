@@ -112,7 +112,7 @@ static bool check_extensions(const struct kafka_options *o, char *why, size_t wh
     return i == x.count;
 }
 
-bool login_check(const struct kafka_options *o, char *why, size_t why_size)
+bool kafka_login_check(const struct kafka_options *o, char *why, size_t why_size)
 {
     if (conf_uses_sasl(o, "AWS_MSK_IAM")) {
         snprintf(why, why_size,
@@ -145,7 +145,7 @@ static bool set_token(rd_kafka_t *rk, const struct kafka_options *o, const char 
     return e == RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
-void login_refresh(rd_kafka_t *rk, const struct kafka_options *o)
+void kafka_login_refresh(rd_kafka_t *rk, const struct kafka_options *o)
 {
     char why[WHY_MAX];
     char *token = dun_malloc(TOKEN_MAX + 1);

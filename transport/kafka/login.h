@@ -7,10 +7,10 @@
 #include "transport/kafka/conf.h"
 
 /* Finds settings with which no login can succeed. false: @why says what to write instead. */
-bool login_check(const struct kafka_options *o, char *why, size_t why_size) DUN_MUST_USE;
+bool kafka_login_check(const struct kafka_options *o, char *why, size_t why_size) DUN_MUST_USE;
 
 /* Reads the token file and hands the token to @rk, which asks again some seconds later. A failure
  * reaches the error callback of @rk. */
-void login_refresh(rd_kafka_t *rk, const struct kafka_options *o);
+void kafka_login_refresh(rd_kafka_t *rk, const struct kafka_options *o);
 
 #endif

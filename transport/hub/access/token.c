@@ -54,13 +54,13 @@ static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind k
 }
 
 dun_err token_verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
-                    struct jwt_claims *out)
+                     struct jwt_claims *out)
 {
     return verify(s, token, kind, out, &(struct jwt_refusal){0});
 }
 
 dun_err token_verify_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
-                            struct jwt_claims *out)
+                             struct jwt_claims *out)
 {
     struct jwt_refusal refusal = {0};
     dun_err e = verify(s, token, kind, out, &refusal);

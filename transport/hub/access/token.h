@@ -11,11 +11,11 @@
  * sent too many tokens, so it is to try again; DUN_E_EXPIRED; any other: it is refused, and
  * counted. */
 dun_err token_verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
-                    struct jwt_claims *out) DUN_MUST_USE;
+                     struct jwt_claims *out) DUN_MUST_USE;
 /* The same for a refresh. A token that is not valid yet gives DUN_E_UNREADY, because the client
  * still has its old one. */
 dun_err token_verify_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
-                            struct jwt_claims *out) DUN_MUST_USE;
+                             struct jwt_claims *out) DUN_MUST_USE;
 /* The seconds after which a grant that ends at @expires_s is to be renewed: at least 1, at most a
  * year. It is early by a random time, so that grants with one end do not come due together.
  * @before_s: the end of the grant that this one renews; 0: none. */

@@ -3,7 +3,7 @@
  * Why: the answer comes later, from another thread, maybe after the client has disconnected. A
  * cookie names a slot and its generation, so a late answer can never reach another client.
  * (1) A used slot is in the list of its session, or its session has ended.
- * (2) pending_count is the number of used slots. bulk_pending and bulk_bytes are the number and
+ * (2) pending.count is the number of used slots. bulk_pending and bulk_bytes are the number and
  *     the bytes of those that belong to broadcasts, and pace.bytes the bytes of the others.
  * pending_check() asserts both.
  *

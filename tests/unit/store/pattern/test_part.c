@@ -1,6 +1,6 @@
 /* Claims of store/pattern/part.h. */
-#include "tests/unit/store/fixture.h"
 #include "store/pattern/part.h"
+#include "tests/unit/store/fixture.h"
 
 #define S(text) dun_slice_str(text)
 

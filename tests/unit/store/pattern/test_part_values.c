@@ -1,8 +1,8 @@
 /* Claims of store/pattern/part_values.h. */
 #include "base/prng.h"
-#include "tests/unit/store/fixture.h"
 #include "store/pattern/part.h"
 #include "store/pattern/part_values.h"
+#include "tests/unit/store/fixture.h"
 
 enum { FEED = 1, FEEDS = 3, EPOCH = FX_PARTITIONS, EPOCHS = 3, NAME_SIZE = 24 };
 

@@ -1,8 +1,8 @@
 /* Claims of transport/status/drain.c and move.c: how fast clients are moved, and which. */
 #include "../hub_fixture.h"
 
-#include "transport/status/drain.h"
 #include "transport/hub/move.h"
+#include "transport/status/drain.h"
 
 enum { WORKERS = 4, STEP_MS = 50, START_MS = 1000 };
 
