@@ -57,9 +57,11 @@ enum finding_code {
 struct finding_kind {
     const char *code; /* scripts and alerts rely on it */
     enum finding_level level;
-    const char *check;    /* the check of `dunlin doctor` that shows it */
-    const char *headline; /* NULL: the number of voters that the cluster can lose */
-    const char *remedy;   /* unless the finding has its own */
+    const char *check; /* the check of `dunlin doctor` that shows it */
+    /* The summary of the cluster's health if this is its worst finding. If it is NULL, the summary
+     * says how many voters the cluster can lose. */
+    const char *headline;
+    const char *remedy; /* unless the finding has its own */
 };
 
 extern const struct finding_kind finding_kinds[FINDING_CODES];

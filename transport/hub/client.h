@@ -22,8 +22,8 @@
 #include "transport/hub/conn/backend.h"
 
 /* 3. Subscribe with access_decide(), sub_create() and sub_start(). The hub calls started(), and then
- * sends the messages itself. To bound what a client has not acknowledged, count messages with
- * may_send() and sub_wake(), or bytes with probe() and flow_confirm(). */
+ * sends the messages itself. To bound what a client has not acknowledged, limit messages with
+ * precede(), may_send() and sub_wake(), or bytes with probe() and flow_confirm(). */
 #include "transport/hub/access/access.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/sub.h"

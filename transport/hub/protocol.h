@@ -76,7 +76,7 @@ struct protocol {
     /* The request with this tag is decided. Without a history, seq is 0. */
     void (*replied)(struct session *s, uint32_t tag, const struct node_reply *r);
 
-    /* ---- if it subscribes; s->encoding is set then ---- */
+    /* ---- if it subscribes; it must set s->encoding first ---- */
 
     /* The answer to sub_start(). */
     void (*started)(struct session *s, struct sub *sub, const struct sub_start *st);
@@ -98,8 +98,8 @@ struct protocol {
      * identity, so presence does not list them. */
     void (*identify)(const struct session *s, char id[HUB_CLIENT_ID_MAX], struct hub_client *out);
 
-    /* ---- if it has an identity: orders of the server API (presence/control.h); false: not
-     * possible ---- */
+    /* ---- commands of the server API (presence/control.h) ----
+     * A protocol with identify() must have the first three. A result of false refuses the command. */
 
     void (*disconnect)(struct session *s, uint16_t code, struct dun_slice reason);
     bool (*refresh)(struct session *s, struct dun_slice terms);

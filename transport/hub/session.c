@@ -229,6 +229,9 @@ static void give_user_share(struct session *s)
 void session_settle(struct session *s)
 {
     DUN_ASSERT(!s->settled && s->hub->clients.count < s->hub->clients.max);
+    DUN_ASSERT(s->proto->identify == NULL ||
+               (s->proto->disconnect != NULL && s->proto->refresh != NULL &&
+                s->proto->unsubscribe != NULL));
     s->settled = true;
     s->hub->clients.count++; /* session_deinit counts it out */
     s->hub->clients.ending += s->phase != SESSION_OPEN;

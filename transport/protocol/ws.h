@@ -30,8 +30,8 @@ struct proto_ws_reader {
  * hub->replies is sent at the end. */
 size_t proto_ws_input(struct session *s, uint8_t *data, size_t len,
                       const struct proto_ws_reader *to);
-/* Whether a message is arriving, at SESSION_RATE_MIN or faster. Nothing can pass it, so a deadline
- * for the client's input has to wait. */
+/* Whether a message is arriving, at SESSION_RATE_MIN or faster. A pong cannot overtake that message,
+ * so the protocol must put off its deadline. */
 bool proto_ws_is_receiving(const struct session *s);
 void proto_ws_deinit(struct session *s);
 /* Resumes a throttled client. Call it at each deadline, and keep the deadline within a second while

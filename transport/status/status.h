@@ -29,7 +29,7 @@ struct hub_tls {
 
 /* The data directory; all 0 without one. A sync is a batch of writes with its syncs. */
 struct hub_disk {
-    const char *sync;   /* as store.sync; static, as the next */
+    const char *sync;   /* the value of store.sync; both texts are static */
     const char *unused; /* why it is not in use yet, or NULL */
     bool in_use;
     uint64_t bytes, free_bytes, backlog_bytes, written_bytes;

@@ -44,7 +44,7 @@ struct login_grant {
 };
 
 /* After LOGIN_GRANTED the client counts among its user's connections. The protocol then stores its
- * identity, and calls session_settle(). */
+ * identity, and calls session_settle(). Its timer must close the client once session_left_s() is 0. */
 enum login_result login_decide(struct session *s, const struct login_request *q,
                                struct login_grant *out) DUN_MUST_USE;
 /* Only the two checks of the peer, so that a handshake can refuse early. */

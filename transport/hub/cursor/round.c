@@ -14,7 +14,7 @@ enum {
     VALUES_PAGE_MAX = 256 << 10,
     NEWEST_PAGE_MAX = 16 << 10,
     PAGE_MIN = 4 << 10,
-    PAYLOAD_SHARE = 8,        /* of what a small message costs in a batch */
+    PAYLOAD_SHARE = 8,        /* a small message takes so many times its payload */
     STRETCH_MAX = 4096,       /* messages of a log that one cursor reads for a batch */
     PART_STRETCH_MAX = 16384, /* likewise for a part, which has no round to fall back on */
     READS_PER_UNIT = 8        /* of these, that take as long as sending one */

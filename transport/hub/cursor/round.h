@@ -1,13 +1,13 @@
 /* transport/hub/cursor/round.h: how the cursor of a tree gets one message of each channel that it matches.
  *
  * A new subscriber first gets a round of last values. Its cursor waits at the tree's newest offset, the
- * round's top. The values up to there go out in the order of their names, as fast as the client reads.
+ * round's top. The values up to there go out in the order of their names, in pages (log/pages.h).
  * Newer ones come through the cursor afterwards, so no channel goes backwards.
  *
  * A conflated cursor that is behind gets a batch: the newest messages in its log. If the log
  * is too short or too long for that, it gets a round of the newest messages in the tree. Those may be
- * newer than the round's top, and are then repeated later. Served by their offsets, the busiest channels
- * would never have their turn.
+ * newer than the round's top, and are then repeated later. They too go out by name. In the order of
+ * offsets, a busy channel would keep moving to the end, and never be sent.
  *
  * A pattern over a feed (parts.h) gets its values part by part, each up to where that part's cursor waits.
  * A conflated part gets batches too, but has no round of newest messages.

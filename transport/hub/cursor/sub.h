@@ -21,9 +21,10 @@ struct sub_resume {
 
 /* The answer to sub_start(). */
 struct sub_start {
-    dun_err err; /* else this peer cannot tell, but another one may: end the subscription. DUN_E_IO:
-                  * the channel's source or log is late, so the client tries again here.
-                  * DUN_E_FULL: this edge has no room for the channel */
+    /* After an error, the protocol ends the subscription. With DUN_E_IO the channel's log is late, and
+     * the client tries again here. With DUN_E_FULL this edge has no room for the channel. With most
+     * others, only another peer can serve it. */
+    dun_err err;
     /* May explain DUN_E_IO to the client. It does explain DUN_E_CONFIG, which no retry cures. */
     const char *why;
     bool delayed; /* sub_start() has returned before this answer */

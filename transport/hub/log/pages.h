@@ -1,6 +1,6 @@
 /* transport/hub/log/pages.h: holds the messages that cursors have fetched or collected, and are
  * about to send. A backfill and a round (in cursor/) decide what to fetch.
- * (1) The pages of each kind take at most that kind's budget and one page. Beyond that the oldest are
+ * (1) A worker's pages of each kind take at most their budget plus one page. Beyond that the oldest are
  *     emptied, and their cursors read again. So a client that stops reading costs no memory for long.
  * (2) A worker's collectors together hold at most ROUND_BYTES_MAX.
  * (3) A pager has at most one request in flight. After a failure, the next tick lets it ask again. */

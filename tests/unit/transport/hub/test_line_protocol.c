@@ -4,7 +4,8 @@
  *   SUB channel [epoch:seq]  answered by SUB channel epoch:seq, GAP channel reason from-to, or ERR reason
  *   PUB channel data         answered by PUB seq, or ERR reason
  *   ACK                      acknowledges the oldest message; at most WINDOW are unacknowledged
- * Messages come as MSG channel epoch:seq data. */
+ * Messages come as MSG channel epoch:seq data. A real protocol also needs pings, a random id for each
+ * client, and an end for subscriptions that expire. */
 #include "base/assert.h"
 #include "transport/hub/client.h"
 #include "transport/protocol/ws.h"
@@ -19,6 +20,7 @@ struct line {
     struct proto_ws ws; /* first, see ws.h */
     bool over_ws;
     struct dun_blob *user, *acl;
+    uint64_t expires_s;
     uint32_t sent, acked;
     struct sub_position
         window[WINDOW]; /* a ring with the position of each unacknowledged message */
@@ -93,9 +95,11 @@ static void line_started(struct session *s, struct sub *sub, const struct sub_st
 {
     char epoch[SUB_EPOCH_MAX];
     struct dun_slice name = sub_channel(sub);
-    DUN_ASSERT(st->err == DUN_OK);
     sub_epoch_text(st->epoch, epoch);
-    if (st->gap.reason != HUB_GAP_NONE) {
+    if (st->err != DUN_OK) {
+        say(s, "ERR %s\n", dun_err_text(st->err));
+        sub_destroy(sub);
+    } else if (st->gap.reason != HUB_GAP_NONE) {
         say(s, "GAP %.*s %s %u-%u\n", (int)name.len, (const char *)name.data,
             hub_gap_text(st->gap.reason), (unsigned)st->gap.from, (unsigned)st->gap.to);
     } else {
@@ -160,6 +164,7 @@ static bool log_in(struct session *s, const struct verdict *verdict)
     }
     dun_blob_set(&line_of(s)->user, grant.claims.sub);
     dun_blob_set(&line_of(s)->acl, grant.claims.acl);
+    line_of(s)->expires_s = grant.expires_s;
     session_settle(s);
     struct dun_slice user = dun_blob_text(line_of(s)->user);
     say(s, "HELLO %.*s\n", (int)user.len, (const char *)user.data);
@@ -280,7 +285,29 @@ static void line_deinit(struct session *s)
 
 static void line_timer(struct session *s)
 {
-    session_arm(s, session_now_s(s->hub) + 60);
+    if (!s->settled || session_left_s(s->hub, line_of(s)->expires_s) == 0)
+        session_finish(s, 1);
+    else
+        session_arm(s, session_now_s(s->hub) + 1);
+}
+
+static void line_disconnect(struct session *s, uint16_t code, struct dun_slice reason)
+{
+    (void)reason;
+    say(s, "BYE %d\n", code);
+    session_finish(s, 1);
+}
+
+static bool line_refresh(struct session *s, struct dun_slice terms)
+{
+    (void)s, (void)terms;
+    return false;
+}
+
+static void line_unsubscribe(struct session *s, struct sub *sub)
+{
+    say(s, "END %.*s\n", (int)sub_channel(sub).len, (const char *)sub_channel(sub).data);
+    sub_destroy(sub);
 }
 
 static void line_close(struct session *s, enum hub_close why)
@@ -296,6 +323,9 @@ static const struct protocol protocol_line = {.client = true,
                                               .replied = line_replied,
                                               .started = line_started,
                                               .lost = line_lost,
+                                              .disconnect = line_disconnect,
+                                              .refresh = line_refresh,
+                                              .unsubscribe = line_unsubscribe,
                                               .may_send = line_may_send,
                                               .wants_read = line_wants_read,
                                               .identify = line_identify,
