@@ -1,5 +1,6 @@
 /* Claims of transport/hub/cursor/conflate.h, and of the hub about last values. */
 #include "newest.h"
+#include "transport/hub/cursor/cursor.h"
 
 static struct fx_client *subscriber(struct fx *f, const char *channel)
 {
@@ -220,9 +221,29 @@ static void busy_channels_on_a_slow_link_take_turns(void **state)
     fx_destroy(f);
 }
 
+static void a_reload_changes_what_a_subscriber_is_owed(void **state)
+{
+    struct fx *f = newest_create();
+    struct fx_client *c = subscriber(f, "a");
+    const struct sub *sub = sub_first(&c->s);
+    struct hub_namespace changed[DUN_COUNT(newest_namespaces)];
+    struct hub_options options = f->options;
+    (void)state;
+    options.namespaces = memcpy(changed, newest_namespaces, sizeof changed);
+    changed[0].last_value = true;
+    changed[0].force_recovery_mode = 1;
+    hub_set_options(&f->hub, &options);
+    assert_true(sub->owed.value && sub->owed.newest);
+    hub_set_options(&f->hub, &f->options);
+    assert_false(sub->owed.value || sub->owed.newest);
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_reload_changes_what_a_subscriber_is_owed),
         cmocka_unit_test(a_new_subscriber_gets_the_value_after_a_barrier),
         cmocka_unit_test(a_gap_is_followed_by_the_value),
         cmocka_unit_test(a_client_that_may_not_recover_still_gets_the_value),

@@ -77,9 +77,22 @@ static void a_commit_that_overtakes_the_resync_of_a_snapshot_hides_no_loss(void 
     fx_destroy(f);
 }
 
+static void a_server_side_subscribe_that_fails_at_once_keeps_the_client(void **state)
+{
+    struct fx *f = create_with_tree();
+    struct fx_client *c = fx_ws(f, true);
+    (void)state;
+    f->unreadable = true;
+    assert_false(c->s.proto->subscribe(&c->s, dun_slice_str("@t:a"), dun_slice_str("{}")));
+    assert_int_equal(c->s.phase, SESSION_OPEN);
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_server_side_subscribe_that_fails_at_once_keeps_the_client),
         cmocka_unit_test(a_live_subscriber_gets_no_gap_for_the_drop_of_another_channel),
         cmocka_unit_test(a_commit_that_overtakes_the_resync_of_a_snapshot_hides_no_loss)};
     return cmocka_run_group_tests(tests, NULL, NULL);
