@@ -25,7 +25,9 @@ static void lose(struct sub *sub, struct sub_gap gap)
     sub_set_state(sub, CURSOR_LOG);
     if (sub->owed.restart) {
         sub_interrupt(sub, gap.reason);
-    } else if (sub->owed.gaps) {
+        return;
+    }
+    if (sub->owed.gaps) {
         tell_lost(sub, &gap);
     } else if (new_epoch && (!sub->owed.dense || gap.to <= sub->seq)) {
         sub_skip_gap(sub, &gap); /* the seqs show no loss, and the client knows of no epochs */

@@ -34,6 +34,7 @@ void holds_tick(struct hub *h)
 {
     bool begun[DUN_GROUPS_MAX] = {0}, any_begun = false, any = false;
     size_t buckets = h->channels.by_name.bucket_count;
+    if (buckets == 0) return;
     for (uint32_t g = 0; g < h->options->group_count && h->channels.by_name.count != 0; g++) {
         h->ops.log_lock(h->ops.ctx, g);
         bool needed = h->mode.serving && store_needs_holds(h->store, g);

@@ -33,7 +33,7 @@ struct parts_position {
 /* The subscription that the client knows: @sub itself, unless that is a part. */
 static inline struct sub *parts_whole_of(struct sub *sub)
 {
-    return sub->channel->is_part ? sub->extra->parts->whole : sub;
+    return sub->extra->parts != NULL ? sub->extra->parts->whole : sub;
 }
 
 void parts_read_position(struct dun_slice epoch, uint64_t offset, struct parts_position *out);
