@@ -31,6 +31,7 @@ struct node_edge {
     uint64_t turn;        /* the random id of the present turn; 0 in ROLE_REPLICA */
     bool opened;          /* in this turn, the workers have opened all their channels */
     uint64_t needed_ms;   /* when the cluster last needed this peer's copies of the groups */
+    uint64_t echo_ms;     /* while it is being demoted: when a replica last heard this peer */
     uint64_t promoted_ms; /* when our clients last switched to the groups; 0 if never */
 
     /* An operator's change that this edge has passed on to its voter. */

@@ -233,6 +233,21 @@ static enum edge_source source_of_cache(const struct node *n)
     return reads ? EDGE_SOURCE_SELF : EDGE_SOURCE_NONE;
 }
 
+/* A session with itself does not show that a peer reaches a voter. So the time for which a demoted
+ * peer stays ready without an answer counts from its last contact as a replica. */
+static void carry_contact_over(struct node *n)
+{
+    struct node_edge *e = &n->edge;
+    if (n->role.role == ROLE_DEMOTING) {
+        for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++)
+            if (n->peers.contacts[i].echo_ms > e->echo_ms)
+                e->echo_ms = n->peers.contacts[i].echo_ms;
+    } else if (e->echo_ms != 0) {
+        edge_client_unheard_since(e->client, e->echo_ms);
+        e->echo_ms = 0;
+    }
+}
+
 void node_role_tick(struct node *n)
 {
     struct node_edge *e = &n->edge;
@@ -245,6 +260,7 @@ void node_role_tick(struct node *n)
     else if (may_be_edge(n))
         replica_tick(n, &h);
     edge_client_use(e->client, source_of_cache(n));
+    carry_contact_over(n);
     if (e->turn != 0 && role_replicates(&n->role)) schedule_busy(&n->schedule, node_now_ms(n));
     bool serves = identity_allows_reads(&n->identity) && !role_reads_cache(&n->role) &&
                   groups_self_votes(&n->groups);

@@ -43,6 +43,8 @@ struct edge_client *edge_client_create(struct edge_host *host);
 void edge_client_destroy(struct edge_client *c);
 
 void edge_client_use(struct edge_client *c, enum edge_source source);
+/* No voter is known to have heard this peer after @ms, whatever its earlier sessions suggest. */
+void edge_client_unheard_since(struct edge_client *c, uint64_t ms);
 /* Errors: DUN_E_MALFORMED, DUN_E_STALE. */
 dun_err edge_client_packet(struct edge_client *c, const char *from_name,
                            const struct edge_header *h, struct mp_reader *frames) DUN_MUST_USE;

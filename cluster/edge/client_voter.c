@@ -140,6 +140,11 @@ void edge_client_use(struct edge_client *c, enum edge_source source)
     connect_source(c);
 }
 
+void edge_client_unheard_since(struct edge_client *c, uint64_t ms)
+{
+    if (ms < c->ready_ms) c->ready_ms = ms;
+}
+
 static void move_on(struct edge_client *c, bool blames, const char *why)
 {
     leave_voter(c);
