@@ -2,7 +2,7 @@
 #include "store/tree_index.h"
 
 #include "base/assert.h"
-#include "store/pattern.h"
+#include "store/tree.h"
 
 enum { LEFT, RIGHT };
 
@@ -48,6 +48,66 @@ static uint64_t highest_of(const struct tree_entry *e, size_t measure)
     return highest;
 }
 
+/* ---- traits ---- */
+
+enum { LEVEL_BITS = 31, BITS_PER_LEVEL = 3 }; /* The last bit of the first word is for values. */
+
+/* The hash is FNV-1a. A collision only makes a search visit more channels. */
+static void add_level(struct tree_traits *t, uint32_t depth, struct dun_slice level)
+{
+    uint32_t hash = 2166136261U + depth;
+    for (size_t i = 0; i < level.len; i++)
+        hash = (hash ^ level.data[i]) * 16777619U;
+    for (uint32_t i = 0; i < BITS_PER_LEVEL; i++, hash /= LEVEL_BITS)
+        t->words[depth % TREE_TRAIT_WORDS] |= 1U << hash % LEVEL_BITS;
+}
+
+/* The first level is left out, because the order of names finds it. A name's end counts as a level. */
+struct tree_traits tree_traits_wanted(struct dun_slice pattern, bool valued)
+{
+    struct tree_traits t = {{(uint32_t)valued << LEVEL_BITS}};
+    struct pattern_levels levels = pattern_levels_of(pattern);
+    uint32_t depth = 0;
+    for (struct dun_slice level; pattern_next_level(&levels, &level); depth++) {
+        if (pattern_level_is(level, '#')) return t;
+        if (depth != 0 && !pattern_level_is(level, '+')) add_level(&t, depth, level);
+    }
+    add_level(&t, depth, dun_slice_str("/"));
+    return t;
+}
+
+static struct tree_traits traits_below(const struct tree_entry *e)
+{
+    const struct store_channel *c = channel_of(e);
+    if (!c->in_tree) return (struct tree_traits){0};
+    struct tree_traits t = tree_traits_wanted(name_of(e), c->valued);
+    for (size_t i = 0; i < TREE_TRAIT_WORDS; i++) {
+        if (tree_is_mark(c)) t.words[i] |= (1U << LEVEL_BITS) - 1;
+        for (size_t side = LEFT; side <= RIGHT; side++)
+            if (e->child[side] != NULL) t.words[i] |= e->child[side]->below.words[i];
+    }
+    return t;
+}
+
+static bool has_traits(const struct tree_traits *all, const struct tree_traits *wanted)
+{
+    uint32_t missing = 0;
+    for (size_t i = 0; i < TREE_TRAIT_WORDS; i++)
+        missing |= wanted->words[i] & ~all->words[i];
+    return missing == 0;
+}
+
+static void renew_traits(struct tree_entry *e)
+{
+    for (; e != NULL; e = e->parent) {
+        struct tree_traits t = traits_below(e);
+        if (memcmp(&t, &e->below, sizeof t) == 0) return;
+        e->below = t;
+    }
+}
+
+/* ---- changes ---- */
+
 static struct tree_entry **link_to(struct tree_index *index, const struct tree_entry *e)
 {
     return e->parent == NULL ? &index->root : &e->parent->child[e->parent->child[RIGHT] == e];
@@ -64,6 +124,8 @@ static void rotate_up(struct tree_index *index, struct tree_entry *e)
     if (parent->child[side] != NULL) parent->child[side]->parent = parent;
     e->child[!side] = parent;
     parent->parent = e;
+    e->below = parent->below;
+    parent->below = traits_below(parent);
     for (size_t measure = 0; measure < TREE_MEASURES; measure++) {
         e->highest[measure] = parent->highest[measure];
         parent->highest[measure] = highest_of(parent, measure);
@@ -92,6 +154,7 @@ void tree_index_insert(struct tree_index *index, struct store_channel *c)
         link = &e->parent->child[compare(e->parent, epoch_key_of(e), name_of(e)) < 0];
     }
     *link = e;
+    renew_traits(e);
     while (e->parent != NULL && priority_of(e) > priority_of(e->parent))
         rotate_up(index, e);
     if (!c->in_tree) set_measure(e, TREE_FED_FILTER.measure, 1);
@@ -107,6 +170,12 @@ void tree_index_remove(struct tree_index *index, struct store_channel *c)
     struct tree_entry *only = e->child[e->child[LEFT] == NULL];
     *link_to(index, e) = only;
     if (only != NULL) only->parent = e->parent;
+    renew_traits(e->parent);
+}
+
+void tree_index_note_value(struct store_channel *c)
+{
+    if (c->in_tree) renew_traits(entry_of(c));
 }
 
 void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t seq)
@@ -131,9 +200,16 @@ uint64_t tree_index_highest(const struct tree_index *index, enum tree_measure me
     return index->root == NULL ? 0 : index->root->highest[measure];
 }
 
+/* ---- searches ---- */
+
 static bool has_selected(const struct tree_entry *e, struct tree_filter filter)
 {
     return e != NULL && e->highest[filter.measure] > filter.seq;
+}
+
+static bool may_match(const struct tree_entry *e, struct tree_filter filter)
+{
+    return has_selected(e, filter) && has_traits(&e->below, &filter.traits);
 }
 
 static bool is_selected(const struct tree_entry *e, struct tree_filter filter)
@@ -145,14 +221,14 @@ static bool is_selected(const struct tree_entry *e, struct tree_filter filter)
 static const struct tree_entry *first_selected(const struct tree_entry *e,
                                                struct tree_filter filter)
 {
-    while (has_selected(e->child[LEFT], filter) || !is_selected(e, filter))
-        e = e->child[!has_selected(e->child[LEFT], filter)];
+    while (may_match(e->child[LEFT], filter) || !is_selected(e, filter))
+        e = e->child[!may_match(e->child[LEFT], filter) && has_selected(e->child[RIGHT], filter)];
     return e;
 }
 
 static const struct tree_entry *next_selected(const struct tree_entry *e, struct tree_filter filter)
 {
-    while (!has_selected(e->child[RIGHT], filter)) {
+    while (!may_match(e->child[RIGHT], filter)) {
         while (e->parent != NULL && e->parent->child[RIGHT] == e)
             e = e->parent;
         e = e->parent;
@@ -172,7 +248,7 @@ static const struct store_channel *seek(const struct tree_index *index, uint64_t
                                         struct tree_filter filter)
 {
     const struct tree_entry *after = NULL; /* none between @name and this one is selected */
-    for (const struct tree_entry *e = index->root; has_selected(e, filter);) {
+    for (const struct tree_entry *e = index->root; may_match(e, filter);) {
         bool is_after = compare(e, epoch, name) >= (inclusive ? 0 : 1);
         if (is_after) after = e;
         e = e->child[!is_after];
@@ -195,7 +271,7 @@ const struct store_channel *tree_index_seek_in(const struct tree_index *index, u
 
 uint64_t tree_index_check(const struct tree_index *index)
 {
-    const struct tree_filter all = {TREE_NEWEST, 0};
+    const struct tree_filter all = {.measure = TREE_NEWEST};
     const struct tree_entry *before = NULL;
     uint64_t count = 0;
     if (index->root == NULL) return 0;
@@ -211,7 +287,8 @@ uint64_t tree_index_check(const struct tree_index *index)
         if (!channel_of(e)->in_tree) continue;
         DUN_ASSERT(e->own[TREE_NEWEST] == channel_of(e)->seq);
         DUN_ASSERT(e->own[TREE_LOST] == store_channel_floor(channel_of(e)));
-        DUN_ASSERT((e->own[TREE_VALUE] != 0) == channel_of(e)->valued);
+        struct tree_traits below = traits_below(e);
+        DUN_ASSERT(memcmp(&below, &e->below, sizeof below) == 0);
     }
     return count;
 }

@@ -118,12 +118,12 @@ void store_value_set(struct store_values *t, struct store_channel *c, struct sto
         v = dun_calloc(1, sizeof *v);
         v->channel = c;
         c->valued = true;
+        tree_index_note_value(c);
         dun_map_insert(&t->map, &v->node, c->node.hash);
     } else {
         release_message(t, v);
     }
     v->msg = store_msg_ref(m);
-    tree_index_set(c, TREE_VALUE, m->seq);
     t->bytes += cost_of_value(v);
     join_lane(t, v, ttl_ms);
 }
@@ -134,7 +134,7 @@ void store_value_remove(struct store_values *t, struct store_channel *c)
     if (v == NULL) return;
     release_message(t, v);
     c->valued = false;
-    tree_index_set(c, TREE_VALUE, 0);
+    tree_index_note_value(c);
     dun_map_remove(&t->map, &v->node);
     dun_free(v);
 }

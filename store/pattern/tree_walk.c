@@ -35,6 +35,7 @@ struct tree_walk {
     struct log_range range;
     struct dun_slice name;
     bool is_pattern;
+    struct tree_traits traits;
     enum phase phase;
     uint64_t generation, refills; /* of the group when the walk began */
     uint64_t last;                /* range.last, but no higher than the tree's head */
@@ -169,10 +170,12 @@ struct search {
     bool ended;
 };
 
-/* Returns the next match that @filter selects, or NULL if the search or its step has ended. */
-static const struct store_channel *next_match(struct search *s, struct tree_filter filter)
+/* Returns the next match whose @measure is above @seq, or NULL if the search or its step has ended. */
+static const struct store_channel *next_match(struct search *s, enum tree_measure measure,
+                                              uint64_t seq)
 {
     struct tree_walk *w = s->walk;
+    const struct tree_filter filter = {measure, seq, w->traits};
     /* The search for one channel visits a few entries for each level, and is done in one step. Otherwise
      * the channel could return between two steps, and concerns_reader() would hide its mark. */
     while (s->work < STEP_WORK || !w->is_pattern) {
@@ -230,7 +233,7 @@ static void search_losses(struct search *s)
 {
     struct tree_walk *w = s->walk;
     for (const struct store_channel *c;
-         (c = next_match(s, (struct tree_filter){TREE_LOST, w->result.first_seq - 1})) != NULL;) {
+         (c = next_match(s, TREE_LOST, w->result.first_seq - 1)) != NULL;) {
         bool made_up = w->range.round == LOG_ROUND_NEWEST && newest_of(s->group, c) != NULL;
         if (made_up || !concerns_reader(s, c)) continue;
         if (!rules_walk_sees_drop(tree_is_mark(c) && c->active_ms > w->begun_ms)) continue;
@@ -259,8 +262,7 @@ static void collect_channel(struct search *s, const struct store_channel *c)
 static void search_by_name(struct search *s)
 {
     struct tree_walk *w = s->walk;
-    for (const struct store_channel *c;
-         (c = next_match(s, (struct tree_filter){TREE_NEWEST, w->range.after})) != NULL;)
+    for (const struct store_channel *c; (c = next_match(s, TREE_NEWEST, w->range.after)) != NULL;)
         collect_channel(s, c);
     w->phase = PHASE_BY_OFFSET;
     if (!s->ended) return;
@@ -302,10 +304,10 @@ static void search_round(struct search *s)
 {
     struct tree_walk *w = s->walk;
     bool values = w->range.round == LOG_ROUND_VALUES;
-    struct tree_filter filter = {values ? TREE_VALUE : TREE_NEWEST, w->range.after};
-    for (const struct store_channel *c; (c = next_match(s, filter)) != NULL;) {
+    for (const struct store_channel *c; (c = next_match(s, TREE_NEWEST, w->range.after)) != NULL;) {
         struct store_msg *m =
             values ? store_value_of(&s->group->values, c) : newest_of(s->group, c);
+        if (values && (m == NULL || m->seq <= w->range.after)) continue;
         if (!concerns_reader(s, c) || (values && rules_value_is_too_new(m->seq > w->last)))
             continue;
         if (m == NULL)
@@ -334,6 +336,7 @@ struct tree_walk *tree_walk_create(struct dun_slice name, const struct log_range
     if (after.len != 0)
         w->range.after_name.data = memcpy(w->texts + name.len, after.data, after.len);
     w->is_pattern = pattern_is(name);
+    w->traits = tree_traits_wanted(name, range->round == LOG_ROUND_VALUES && range->count_max != 0);
     return w;
 }
 
