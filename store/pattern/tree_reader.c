@@ -1,22 +1,12 @@
 /* store/pattern/tree_reader.c: see the header. */
 #include "store/pattern/tree_reader.h"
 
-#include "base/alloc.h"
-#include "base/assert.h"
 #include "store/cache.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
-#include "store/pattern/tree_walk.h"
 
 /* Commits whose aliases are handed on together. Those of one pattern can then be sent as one piece. */
 enum { COMMITS_MAX = 64 };
-
-struct fetch {
-    struct dun_map_node node; /* its hash is the id */
-    struct dun_list_node in_turns;
-    struct tree_walk *walk;
-    uint32_t group;
-};
 
 static struct tree_reader *reader_of(const struct log_source *s)
 {
@@ -83,33 +73,13 @@ static void tree_sync(struct log_source *s, struct log_waiter *w, uint64_t now_u
 static dun_err tree_fetch(struct log_source *s, struct dun_slice name,
                           const struct log_range *range, uint64_t id)
 {
-    struct tree_reader *r = reader_of(s);
-    struct fetch *f = dun_malloc(sizeof *f);
-    *f = (struct fetch){.walk = tree_walk_create(name, range), .group = log_group_of(s, name)};
-    dun_map_insert(&r->fetches, &f->node, id);
-    dun_list_append(&r->turns, &f->in_turns);
-    r->walks++;
+    walk_queue_add(&reader_of(s)->queue, name, range, id);
     return DUN_OK;
-}
-
-static void withdraw(struct tree_reader *r, struct fetch *f)
-{
-    dun_map_remove(&r->fetches, &f->node);
-    dun_list_remove(&f->in_turns);
-}
-
-static void destroy_fetch(struct fetch *f)
-{
-    tree_walk_destroy(f->walk);
-    dun_free(f);
 }
 
 static void tree_cancel(struct log_source *s, uint64_t id)
 {
-    struct fetch *f = DUN_ITEM(dun_map_get(&reader_of(s)->fetches, id), struct fetch, node);
-    if (f == NULL) return;
-    withdraw(reader_of(s), f);
-    destroy_fetch(f);
+    walk_queue_cancel(&reader_of(s)->queue, id);
 }
 
 static bool tree_open(struct log_source *s, struct dun_slice name, uint64_t id)
@@ -146,14 +116,13 @@ void tree_reader_init(struct tree_reader *r, struct log_host *host, const struct
                                       .group_count = group_count,
                                       .sparse = true},
                               .ops = ops,
+                              .queue = {.source = &r->log, .page = ops->page},
                               .patterns = pattern_logs_create(store, bytes_max)};
 }
 
 void tree_reader_deinit(struct tree_reader *r)
 {
-    DUN_LIST_EACH_SAFE (f, &r->turns, struct fetch, in_turns)
-        tree_cancel(&r->log, f->node.hash);
-    dun_map_deinit(&r->fetches);
+    walk_queue_deinit(&r->queue);
     pattern_logs_destroy(r->patterns);
 }
 
@@ -190,23 +159,8 @@ void tree_reader_resync(struct tree_reader *r, uint32_t group)
 
 uint64_t tree_reader_work(struct tree_reader *r, uint64_t work_max)
 {
-    struct log_host *host = r->log.host;
     uint64_t work = 0;
-    while (work < work_max && tree_reader_has_work(r)) {
-        struct fetch *f = DUN_ITEM(dun_list_pop(&r->turns), struct fetch, in_turns);
-        host->lock(host->ctx, f->group);
-        bool done = tree_walk_step(f->walk, r->log.store, f->group, &work);
-        host->unlock(host->ctx, f->group);
-        if (!done) {
-            dun_list_append(&r->turns, &f->in_turns);
-            continue;
-        }
-        struct log_page page = tree_walk_page(f->walk);
-        page.cookie = f->node.hash;
-        work += page.count;
-        withdraw(r, f);
-        r->ops->page(host->ctx, &page);
-        destroy_fetch(f);
-    }
+    while (work < work_max && tree_reader_has_work(r))
+        work += walk_queue_turn(&r->queue);
     return work;
 }

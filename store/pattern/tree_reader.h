@@ -1,13 +1,12 @@
 /* store/pattern/tree_reader.h: the source (source.h) by which one thread reads the trees of this peer's groups.
  * A channel is read from the store, and a pattern from its log (pattern_logs.h). For what these lack, the
  * upstream is a walk through the tree (tree_walk.h), and only a walk reports a loss.
- * (1) Walks take turns, so a wide one delays a narrow one by one step at a time.
  * The owner supplies the sync, which for these logs is a read barrier. */
 #ifndef DUN_STORE_PATTERN_TREE_READER_H
 #define DUN_STORE_PATTERN_TREE_READER_H
 
 #include "store/pattern/pattern_logs.h"
-#include "store/source.h"
+#include "store/pattern/walk_queue.h"
 
 struct tree_reader_ops {
     /* Completes a fetch. @page is borrowed. */
@@ -24,9 +23,7 @@ struct tree_reader {
     struct log_source log;
     const struct tree_reader_ops *ops; /* their `ctx` is that of the host */
     struct pattern_logs *patterns;
-    struct dun_map fetches; /* by their ids */
-    struct dun_list turns;  /* the same */
-    uint64_t walks;         /* begun so far */
+    struct walk_queue queue;
 };
 
 /* Commits of any kind that are yet to be matched, in the order of their groups' logs. */
@@ -51,7 +48,7 @@ uint64_t tree_reader_work(struct tree_reader *r, uint64_t work_max);
 
 static inline bool tree_reader_has_work(const struct tree_reader *r)
 {
-    return !dun_list_empty(&r->turns);
+    return !dun_list_empty(&r->queue.turns);
 }
 
 #endif

@@ -1,7 +1,8 @@
 # The model test of trees. The files that have the seeded faults of store/tree_rules.h are compiled
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-foreach(file store/pattern.c store/pattern/pattern_logs.c store/tree.c store/pattern/tree_walk.c transport/hub/cursor/place_tree.c)
+foreach(file store/pattern.c store/pattern/pattern_logs.c store/tree.c store/pattern/tree_walk.c
+             store/pattern/walk_queue.c transport/hub/cursor/place_tree.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
 add_executable(tree_model ${sources})

@@ -85,7 +85,7 @@ static void count(struct worker *w)
     counter_set(c, COUNTER_PATTERNS, patterns.open);
     counter_set(c, COUNTER_PATTERN_BYTES, patterns.bytes);
     counter_set(c, COUNTER_PATTERN_MATCHES, patterns.matches);
-    counter_set(c, COUNTER_WALKS, h->sources.trees.walks);
+    counter_set(c, COUNTER_WALKS, h->sources.trees.queue.walks);
     counter_set(c, COUNTER_UNREAD_BYTES, h->sessions.unread_bytes);
     counter_set(c, COUNTER_ACCEPTED, w->conns.opened);
     counter_set(c, COUNTER_ARRIVING, w->conns.waiting_count);

@@ -146,6 +146,95 @@ static void a_narrow_walk_overtakes_a_wide_one(void **state)
     assert_int_equal(log->ops->fetch(log, dun_slice_str(names[3]), &all, 4), DUN_OK);
 }
 
+static void ask_values(struct world *w, const char *name, uint64_t last, uint32_t count_max,
+                       uint64_t id)
+{
+    struct log_range range = fx_range(0);
+    range.round = LOG_ROUND_VALUES;
+    range.last = last;
+    range.count_max = count_max;
+    assert_int_equal(w->reader.log.ops->fetch(&w->reader.log, dun_slice_str(name), &range, id),
+                     DUN_OK);
+}
+
+static uint64_t keep_many(struct world *w)
+{
+    char name[32];
+    uint64_t head = 0;
+    for (uint32_t i = 0; i < 4000; i++) {
+        (void)snprintf(name, sizeof name, "@t:b/%04u", i);
+        head = fx_keep(w->store, 1000, name, "1").seq;
+    }
+    return head;
+}
+
+static void readers_share_a_walk_but_get_no_value_that_is_too_new(void **state)
+{
+    struct world *w = *state;
+    uint64_t old = fx_keep(w->store, 1000, "@t:b/z", "1").seq, head = keep_many(w);
+    ask_values(w, "@t:b/+", head, 20, 1);
+    ask_values(w, "@t:b/+", old + 3, 10, 2);
+    ask_values(w, "@t:b/+", old, 10, 3); /* the shared page has nothing for it */
+    (void)tree_reader_work(&w->reader, UINT64_MAX);
+    expect_events(w, "page 1 of 10; page 2 of 3; page 3 of 1; ");
+    assert_int_equal(w->reader.queue.walks, 2);
+}
+
+static void a_late_reader_gets_no_value_that_was_removed_before_it_asked(void **state)
+{
+    struct world *w = *state;
+    uint64_t head = keep_many(w);
+    ask_values(w, "@t:b/+", head, 4096, 1);
+    (void)tree_reader_work(&w->reader, 1);
+    fx_publish(w->store, 0, 1000, STORE_REMOVE_PREFIX "0", "@t:b/0000");
+    ask_values(w, "@t:b/+", head, 4096, 2);
+    (void)tree_reader_work(&w->reader, UINT64_MAX);
+    expect_events(w, "page 1 of 4000; page 2 of 3999; ");
+}
+
+/* Each @after makes another question. */
+static void ask_after(struct world *w, uint64_t after, uint64_t id)
+{
+    struct log_range range = fx_range(after);
+    range.round = LOG_ROUND_VALUES;
+    assert_int_equal(w->reader.log.ops->fetch(&w->reader.log, dun_slice_str("@t:#"), &range, id),
+                     DUN_OK);
+}
+
+static void expect_next_page(struct world *w, const char *want)
+{
+    uint64_t work = 0;
+    while (w->events.len == 0)
+        work += tree_reader_work(&w->reader, 1);
+    assert_in_range(work, 1, 4 * 4000); /* its walk, as much for the others, and its page */
+    expect_events(w, want);
+}
+
+static void long_walks_end_in_order_and_a_returning_reader_keeps_its_place(void **state)
+{
+    struct world *w = *state;
+    (void)keep_many(w);
+    for (uint64_t id = 1; id <= 200; id++)
+        ask_after(w, 2 + id, id);
+    w->reader.log.ops->cancel(&w->reader.log, 2);
+    expect_next_page(w, "page 1 of 3999; ");
+    expect_next_page(w, "page 3 of 3997; ");
+    ask_after(w, 4, 202);
+    expect_next_page(w, "page 4 of 3996; ");
+    expect_next_page(w, "page 202 of 3998; ");
+}
+
+static void abandoned_questions_are_bounded_and_cost_no_work(void **state)
+{
+    struct world *w = *state;
+    for (uint64_t id = 1; id <= WALK_ABANDONED_MAX + 10; id++) {
+        ask_after(w, id, id);
+        w->reader.log.ops->cancel(&w->reader.log, id);
+    }
+    assert_int_equal(w->reader.queue.questions.count, WALK_ABANDONED_MAX);
+    assert_false(tree_reader_has_work(&w->reader));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +242,14 @@ int main(void)
                                         begin, end),
         cmocka_unit_test_setup_teardown(a_removal_comes_between_the_aliases_around_it, begin, end),
         cmocka_unit_test_setup_teardown(a_narrow_walk_overtakes_a_wide_one, begin, end),
+        cmocka_unit_test_setup_teardown(readers_share_a_walk_but_get_no_value_that_is_too_new,
+                                        begin, end),
+        cmocka_unit_test_setup_teardown(
+            a_late_reader_gets_no_value_that_was_removed_before_it_asked, begin, end),
+        cmocka_unit_test_setup_teardown(
+            long_walks_end_in_order_and_a_returning_reader_keeps_its_place, begin, end),
+        cmocka_unit_test_setup_teardown(abandoned_questions_are_bounded_and_cost_no_work, begin,
+                                        end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
