@@ -97,6 +97,14 @@ static bool has_traits(const struct tree_traits *all, const struct tree_traits *
     return missing == 0;
 }
 
+/* Unlike renew_traits(), this need not look at names and siblings. */
+static void add_traits(struct tree_entry *e, struct tree_traits t)
+{
+    for (; e != NULL && !has_traits(&e->below, &t); e = e->parent)
+        for (size_t i = 0; i < TREE_TRAIT_WORDS; i++)
+            e->below.words[i] |= t.words[i];
+}
+
 static void renew_traits(struct tree_entry *e)
 {
     for (; e != NULL; e = e->parent) {
@@ -154,7 +162,7 @@ void tree_index_insert(struct tree_index *index, struct store_channel *c)
         link = &e->parent->child[compare(e->parent, epoch_key_of(e), name_of(e)) < 0];
     }
     *link = e;
-    renew_traits(e);
+    add_traits(e, traits_below(e));
     while (e->parent != NULL && priority_of(e) > priority_of(e->parent))
         rotate_up(index, e);
     if (!c->in_tree) set_measure(e, TREE_FED_FILTER.measure, 1);
@@ -175,7 +183,11 @@ void tree_index_remove(struct tree_index *index, struct store_channel *c)
 
 void tree_index_note_value(struct store_channel *c)
 {
-    if (c->in_tree) renew_traits(entry_of(c));
+    if (!c->in_tree) return;
+    if (c->valued)
+        add_traits(entry_of(c), (struct tree_traits){{1U << LEVEL_BITS}});
+    else
+        renew_traits(entry_of(c));
 }
 
 void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t seq)
