@@ -49,14 +49,22 @@ bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum ri
     return grants;
 }
 
-bool acl_keeps(struct dun_slice acl, struct dun_slice before)
+/* Only its namespace says whether an entry outside trees is a pattern. */
+static const struct hub_namespace *namespace_of(const struct hub *h, struct dun_slice entry)
+{
+    return entry.len != 0 && entry.len <= DUN_CHANNEL_MAX ? hub_ns(h, entry) : NULL;
+}
+
+bool acl_keeps(const struct hub *h, struct dun_slice acl, struct dun_slice before)
 {
     struct dun_buf scratch = {0};
     struct json_iter it;
     bool keeps = true;
     if (dun_slice_eq(acl, before) || !open_list(before, RIGHTS_SUBSCRIBE, &it)) return true;
     for (struct dun_slice entry; keeps && next_entry(&it, &scratch, &entry);)
-        keeps = pattern_kind_of(entry) > PATTERN_VALID || acl_grants(acl, RIGHTS_SUBSCRIBE, entry);
+        keeps = pattern_kind_of(entry) > PATTERN_VALID ||
+                acl_grants(acl, RIGHTS_SUBSCRIBE, entry) ||
+                acl_grants_in(namespace_of(h, entry), acl, RIGHTS_SUBSCRIBE, entry);
     dun_buf_deinit(&scratch);
     return keeps;
 }

@@ -12,7 +12,7 @@ bool acl_grants(struct dun_slice acl, enum rights_right right, struct dun_slice 
 bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum rights_right right,
                    struct dun_slice channel);
 /* Returns true if the claim @acl grants every subscription that the claim @before does. */
-bool acl_keeps(struct dun_slice acl, struct dun_slice before);
+bool acl_keeps(const struct hub *h, struct dun_slice acl, struct dun_slice before);
 /* Returns a static text if @acl, or one of its entries for @right, is probably a mistake. Otherwise NULL. */
 const char *acl_mistake(struct dun_slice acl, enum rights_right right);
 /* The same for one entry. */

@@ -140,7 +140,7 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
     }
     /* It comes back, and gets the subscriptions that the new token names and grants. */
     if (!centrifuge_subs_same(s, &claims) ||
-        !acl_keeps(claims.acl, dun_blob_text(conn->extra->acl))) {
+        !acl_keeps(s->hub, claims.acl, dun_blob_text(conn->extra->acl))) {
         centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
         return;
     }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "transport/hub/access/acl.h"
+#include "transport/hub/options.h"
 
 #include <stdio.h>
 
@@ -58,6 +59,11 @@ static void a_new_acl_must_keep_every_subscription(void **state)
         const char *before, *now;
         bool want;
     } t[] = {
+        {.before = "\"k:eu/de/#\"", .now = "\"k:eu/#\"", .want = true},
+        {.before = "\"k:eu/de\"", .now = "\"k:eu/+\"", .want = true},
+        {.before = "\"k:eu/#\"", .now = "\"k:eu/+\"", .want = false},
+        {.before = "\"k:eu/a#7\"", .now = "\"k:eu/#\"", .want = false},
+        {.before = "\"plain:eu/de\"", .now = "\"plain:eu/#\"", .want = false},
         {"\"@t:a/+\",\"$b\"", "\"$b\",\"@t:a/+\"", true},
         {"\"@t:a/+\"", "\"@t:#\"", true},
         {"\"@t:#\"", "\"@t:a/+\"", false},
@@ -67,12 +73,16 @@ static void a_new_acl_must_keep_every_subscription(void **state)
     };
     char before[128], now[128];
     (void)state;
+    static const struct hub_namespace spaces[] = {{.store.name = "k", .allow_wildcards = true},
+                                                  {.store.name = "plain"}};
+    static const struct hub_options options = {.namespaces = spaces, .namespace_count = 2};
+    static const struct hub hub = {.options = &options};
     for (size_t i = 0; i < DUN_COUNT(t); i++)
-        if (acl_keeps(subscribe_acl(now, t[i].now), subscribe_acl(before, t[i].before)) !=
+        if (acl_keeps(&hub, subscribe_acl(now, t[i].now), subscribe_acl(before, t[i].before)) !=
             t[i].want)
             fail_msg("row %zu", i);
-    assert_false(acl_keeps(dun_slice("", 0), subscribe_acl(before, "\"a\"")));
-    assert_true(acl_keeps(dun_slice("", 0), dun_slice_str("{\"publish\":[\"a\"]}")));
+    assert_false(acl_keeps(&hub, dun_slice("", 0), subscribe_acl(before, "\"a\"")));
+    assert_true(acl_keeps(&hub, dun_slice("", 0), dun_slice_str("{\"publish\":[\"a\"]}")));
 }
 
 static void a_user_id_never_widens_an_entry(void **state)
