@@ -30,6 +30,7 @@ void sim_cover_run(struct sim *s)
     c[SIM_COVER_PUBLISHES] = s->publish_count;
     c[SIM_COVER_WITH_EDGES] = c[SIM_COVER_EDGE_COMMITS] != 0;
     c[SIM_COVER_WITH_DIRECTORIES] = s->o.directories != 0;
+    c[SIM_COVER_WITH_BLOCKS] = s->o.directories != 0 && s->o.block_shift != 0;
     c[SIM_COVER_WITH_ALL] = c[SIM_COVER_WITH_EDGES] != 0 && c[SIM_COVER_WITH_DIRECTORIES] != 0 &&
                             c[SIM_COVER_CHANGES] != 0 && c[SIM_COVER_UNEVEN] != 0;
 }

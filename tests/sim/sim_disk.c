@@ -49,7 +49,7 @@ dun_err sim_disk_open(struct sim *s, struct sim_peer *p)
                                .always = s->o.sync_always,
                                .wall_ms = sim_wall_ms(s, p),
                                .segment_bytes = s->o.segment_bytes,
-                               .block_bytes = 1}; /* tests/sim/disk covers whole blocks. */
+                               .block_bytes = UINT64_C(1) << s->o.block_shift};
     dun_err e = journal_open(&p->journal, &c, &reader, &report);
     if (e != DUN_OK) return e;
     SIM_TRACE(s, "%s OPENS its files: verdict=%d torn=%d", p->name, report.verdict, report.torn);

@@ -42,13 +42,13 @@ struct settings {
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..9] [--jobs N]\n"
+    "                  [--profile default|loss|any] [--swarm 1..10] [--jobs N]\n"
     "                  [--members fixed|changes|candidates|any] [--edges 1..100|some|none|any]\n"
     "                  [--directories some|none|any] [--trees some|none|any]\n"
     "                  [--open FILE] [--json FILE] [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
-    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..8:\n"
+    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm (9):\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
     "--open: a fault that FILE lists is reported, and fails no seed (tests/sim/open.txt).\n"
     "--json: write the totals and each fault, with the command that replays it, to FILE.\n"
@@ -389,7 +389,7 @@ int main(int argc, char **argv)
     struct settings set = {.seeds = 1,
                            .first = 1,
                            .jobs = 1,
-                           .choice = {.swarm = SIM_SWARMS, .loss_profile = -1},
+                           .choice = {.swarm = SIM_SWARM_DEFAULT, .loss_profile = -1},
                            .until_s = INFINITY};
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {
