@@ -1,5 +1,5 @@
-/* Claims of transport/disk/block_write.h, on a real file. This file's pwrite() replaces that of the C
- * library, so the disk can have other block sizes, or be full. */
+/* Claims of transport/disk/block_write.h, on a real file. This file's pwrite() and fcntl() replace
+ * those of the C library, so the disk can have other block sizes, lack direct I/O, or be full. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,9 +17,22 @@
 #include <unistd.h>
 
 static const struct journal_file segment = {.kind = JOURNAL_SEGMENT, .number = 1};
-static size_t sector_bytes;
-static uint64_t full_at; /* the offset at which the disk is full */
+static size_t sector_bytes; /* 0: the file system has no direct I/O */
+static uint64_t full_at;    /* the offset at which the disk is full */
 static uint32_t direct_writes, refusals;
+
+int fcntl(int fd, int cmd, ...)
+{
+    va_list args;
+    va_start(args, cmd);
+    long arg = cmd == F_GETFL ? 0 : cmd == F_SETFL ? va_arg(args, int) : va_arg(args, long);
+    va_end(args);
+    if (cmd != F_SETFL || (arg & O_DIRECT) == 0 || sector_bytes != 0)
+        return (int)syscall(SYS_fcntl, fd, cmd, arg);
+    refusals++;
+    errno = EINVAL;
+    return -1;
+}
 
 ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
@@ -80,7 +93,7 @@ static bool compare_with_simulated_disk(size_t sector, bool fills)
         dun_blob_unref(io.bytes);
     }
     expect_content(fd, &memory_disk_find(&model, "log-0000000001")->data);
-    bool has_direct_io = fcntl(fd, F_SETFL, O_DIRECT) == 0;
+    bool has_direct_io = syscall(SYS_fcntl, fd, F_SETFL, O_DIRECT) == 0;
     block_writer_deinit(&w);
     memory_disk_deinit(&model);
     close(fd);
@@ -100,6 +113,16 @@ static void a_disk_with_larger_sectors_refuses_only_once(void **state)
     if (compare_with_simulated_disk(16384, false)) assert_int_equal(refusals, 1);
 }
 
+static void a_file_system_without_direct_io_is_asked_only_once(void **state)
+{
+    (void)state;
+    for (int fills = 0; fills < 2; fills++) {
+        (void)compare_with_simulated_disk(0, fills);
+        assert_int_equal(refusals, 1);
+        assert_int_equal(direct_writes, 0);
+    }
+}
+
 static void a_write_can_be_repeated_after_the_disk_was_full(void **state)
 {
     (void)state;
@@ -112,6 +135,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(direct_writes_leave_what_the_simulated_disk_has),
         cmocka_unit_test(a_disk_with_larger_sectors_refuses_only_once),
+        cmocka_unit_test(a_file_system_without_direct_io_is_asked_only_once),
         cmocka_unit_test(a_write_can_be_repeated_after_the_disk_was_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
