@@ -11,6 +11,7 @@
 #include <stddef.h>
 
 #include <cmocka.h>
+#include <dlfcn.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <sodium.h>
@@ -177,6 +178,43 @@ static void every_cipher_carries_every_size_both_ways(void **state)
         expect_text(&p.at_server, at);
         expect_text(&p.at_client, at);
         assert_true(SSL_SESSION_has_ticket(SSL_get_session(p.client)));
+        destroy_pair(&p);
+    }
+}
+
+static bool hides_modes;
+
+/* OpenSSL's client always names its modes of resumption, so this hides them from the peer. */
+int SSL_client_hello_get0_ext(SSL *s, unsigned int type, const unsigned char **out, size_t *outlen)
+{
+    int (*real)(SSL *, unsigned int, const unsigned char **, size_t *);
+    void *found = dlsym(RTLD_NEXT, "SSL_client_hello_get0_ext");
+    memcpy(&real, &found, sizeof real);
+    return hides_modes && type == TLSEXT_TYPE_psk_kex_modes ? 0 : real(s, type, out, outlen);
+}
+
+/* Without a ticket, the first data has another record number. TLS 1.2 resumes without modes. */
+static void only_a_client_that_can_resume_gets_a_ticket(void **state)
+{
+    (void)state;
+    static const struct {
+        int version;
+        bool hides_modes, gets_ticket;
+    } cases[] = {{TLS1_3_VERSION, true, false},
+                 {TLS1_3_VERSION, false, true},
+                 {TLS1_2_VERSION, false, true}};
+    for (size_t i = 0; i < DUN_COUNT(cases); i++) {
+        struct pair p = create_pair(suites[1]);
+        SSL_set_max_proto_version(p.client, cases[i].version);
+        hides_modes = cases[i].hides_modes;
+        client_connects(&p);
+        hides_modes = false;
+        assert_int_equal(deliver(&p, READ_MAX), DUN_E_MORE);
+        if (cases[i].version == TLS1_3_VERSION) assert_ptr_not_equal(p.stream.ops, &stream_tls);
+        assert_int_equal(server_writes(&p, 0, 100), 100);
+        assert_int_equal(client_reads(&p), SSL_ERROR_WANT_READ);
+        expect_text(&p.at_client, 100);
+        assert_int_equal(SSL_SESSION_has_ticket(SSL_get_session(p.client)), cases[i].gets_ticket);
         destroy_pair(&p);
     }
 }
@@ -493,6 +531,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_cipher_carries_every_size_both_ways),
+        cmocka_unit_test(only_a_client_that_can_resume_gets_a_ticket),
         cmocka_unit_test(input_may_be_cut_anywhere_around_the_handover),
         cmocka_unit_test(a_full_socket_loses_and_repeats_nothing),
         cmocka_unit_test(requests_for_new_keys_get_one_update_before_the_next_data),
