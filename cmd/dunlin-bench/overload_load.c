@@ -47,7 +47,8 @@ struct load {
     uint32_t channels;
     char name[OVERLOAD_NAME_MAX + 8];
     struct dun_buf data;
-    uint64_t head;              /* of each channel */
+    uint64_t head;              /* messages that this run has published to each channel */
+    uint64_t *earlier;          /* those that each channel had before; NULL: not known */
     uint64_t sent, answered;    /* messages */
     uint64_t target;            /* stop at this many sent */
     uint64_t acked, base_acked; /* base: when the command began */
@@ -167,8 +168,22 @@ static bool all_have(const struct load *l, uint64_t head)
     const struct crowd *w = &l->listeners;
     if (w->live < w->o.count) return false;
     for (uint32_t i = 0; i < w->o.count; i++)
-        if (w->conns[i].seq < head) return false;
+        if (w->conns[i].seq < head + (l->earlier != NULL ? l->earlier[i % l->channels] : 0))
+            return false;
     return true;
+}
+
+/* The first subscriptions show what the channels had before. Slow clients are told their head. */
+static bool all_open(struct load *l)
+{
+    if (l->earlier == NULL && l->o->kind != OVERLOAD_SLOW && all_have(l, l->head)) {
+        l->earlier = dun_calloc(l->channels, sizeof *l->earlier);
+        for (uint32_t i = 0; i < l->listeners.o.count; i++) {
+            uint64_t count = l->listeners.conns[i].seq - l->head;
+            if (count > l->earlier[i % l->channels]) l->earlier[i % l->channels] = count;
+        }
+    }
+    return all_have(l, l->head);
 }
 
 static bool all_answered(const struct load *l)
@@ -212,7 +227,7 @@ static bool publish_over(struct load *l, uint64_t now)
 static bool over(struct load *l)
 {
     uint64_t now = dun_clock_mono_ns();
-    if (is(l, "open")) return all_have(l, l->head);
+    if (is(l, "open")) return all_open(l);
     if (is(l, "resume")) return all_have(l, l->argument);
     if (is(l, "drop")) return l->listeners.handles == 0;
     if (is(l, "publish"))

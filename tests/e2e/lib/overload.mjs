@@ -16,8 +16,8 @@ export const config = (history) =>
   `client: {insecure: true}\nworkers: 2\nstore: {max_memory: ${STORE_MIB}MiB}\n` +
   `namespaces: [{name: "", history_size: ${history}, history_ttl: 1h, force_recovery: true}]\n`;
 
-export async function overload(kind, options, history) {
-  const cluster = await startCluster({ config: config(history) });
+export async function overload(kind, options, history, cluster) {
+  cluster ??= await startCluster({ config: config(history) });
   const words = Object.entries(options).flatMap(([name, value]) => [`--${name}`, `${value}`]);
   if (full) words.push('--idle', '--awake', '--repeats', `${options.rounds}`);
   words.push('--server', cluster.peers.map((peer) => peer.url).join(','));

@@ -32,3 +32,11 @@ story(`${COMERS} clients come back at once, each ${BEHIND} messages behind`, asy
   }
   checkOthers(figures, COMERS + WATCHED);
 });
+
+// So many messages do not fit into the reply to a subscribe, and follow it.
+story('the bench waits for all messages in channels that were used before', async () => {
+  const options = { load: 10, watched: 2, behind: 900, size: 2000, channels: 1, seconds: '100ms', rounds: 1 };
+  const { cluster } = await overload('reconnect', { ...options, load: 1 }, 1000);
+  const { results } = await overload('reconnect', options, 1000, cluster);
+  assert.equal(results.at(-1).messages, options.load * options.behind);
+});
