@@ -154,7 +154,8 @@
 - key: client.ping_budget
   meaning: >-
     How many extra pings a second the peer grants to all its clients together. Once half are taken, new clients get
-    [longer intervals](protocol.md#the-ping-budget) than they ask for. `0` means no limit.
+    [longer intervals](protocol.md#the-ping-budget) than they ask for. Clients that ask for 5 s or more are exempt, and
+    can exceed the budget. `0` means no limit.
 - key: client.pong_timeout
   default: '`8s`'
   meaning: How long the peer waits for the reply to a ping before it disconnects the client with code 3012.
