@@ -119,12 +119,16 @@ void groups_disk_flush(struct groups *groups, const struct journal_batch *batche
     for (uint32_t g = 0; !groups->local->was_ready && g < groups->count; g++)
         store_trim(shared->store, g, vsr_clock(groups->at[g]));
     describe_cluster_to_journal(groups);
-    while (journal_due(shared->journal, shared->now_ms, shared->wall_ms)) {
+    bool due = journal_due(shared->journal, shared->now_ms, shared->wall_ms);
+    if (gather_waits(&shared->gather, shared->now_ms, due)) return;
+    for (; due; due = journal_due(shared->journal, shared->now_ms, shared->wall_ms)) {
         update_next_groups(groups);
         const struct journal_batch *b =
             journal_take(shared->journal, shared->now_ms, shared->wall_ms);
         batches[b->lane] = b;
-        if (b->lane == JOURNAL_LANE_LOG) groups->batch_since_ms = groups_stamp(groups);
+        if (b->lane != JOURNAL_LANE_LOG) continue;
+        groups->batch_since_ms = groups_stamp(groups);
+        gather_taken(&shared->gather);
     }
 }
 
@@ -137,4 +141,6 @@ void groups_disk_done(struct groups *groups, enum journal_lane lane,
     shared->sync_ms = journal_batch_ms(shared->journal);
     groups->batch_ms = batch_age_ms(groups);
     groups->batch_since_ms = 0;
+    if (journal_binds(shared->journal))
+        gather_synced(&shared->gather, shared->now_ms, groups->batch_ms);
 }

@@ -211,8 +211,10 @@ static void note_first_ready(struct node *n)
 uint64_t node_deadline_ms(const struct node *n)
 {
     if (n->edge.unfinished) return node_now_ms(n);
-    uint64_t swim = swim_deadline_ms(n->peers.swim);
-    return n->schedule.tick_ms < swim ? n->schedule.tick_ms : swim;
+    const struct gather *gather = &n->groups.shared.gather;
+    uint64_t at_ms = swim_deadline_ms(n->peers.swim);
+    if (gather->waits && gather->until_ms < at_ms) at_ms = gather->until_ms;
+    return n->schedule.tick_ms < at_ms ? n->schedule.tick_ms : at_ms;
 }
 
 /* ---- events ---- */

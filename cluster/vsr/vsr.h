@@ -33,6 +33,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/prng.h"
+#include "cluster/gather.h"
 #include "cluster/outbox.h"
 #include "cluster/pauses.h"
 #include "cluster/replicas.h"
@@ -106,6 +107,7 @@ struct vsr_shared {
     struct store *store;
     struct journal *journal; /* NULL: there is no data directory */
     uint64_t sync_ms;        /* the longest that a batch of it took lately */
+    struct gather gather;    /* for its next batch */
     uint64_t quorum_disk_ms; /* the quickest majority of the voters needs so long for a batch */
     uint64_t slow_disks;     /* slots, ours too, that should lead no group because of their disk */
     uint64_t hung_disks;     /* slots, ours too, that still send packets but can store nothing */

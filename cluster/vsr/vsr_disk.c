@@ -131,6 +131,7 @@ void vsr_disk_note(struct vsr *v)
     for (uint64_t op = journal_head(j, v->group) + 1; op <= v->log.head; op++) {
         const struct vsr_entry *e = vsr_log_at(&v->log, op);
         journal_append(j, v->group, (struct journal_entry){e->time_ms, e->op});
+        gather_appended(&v->shared->gather, vsr_primary(v));
     }
     journal_commit(j, v->group, v->commit, vsr_clock(v));
     journal_set_downtime(j, v->group, v->down_ms);

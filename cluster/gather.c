@@ -1,0 +1,27 @@
+/* cluster/gather.c: see the header. */
+#include "cluster/gather.h"
+
+void gather_appended(struct gather *g, uint32_t primary)
+{
+    g->ops[primary]++;
+    g->missing &= ~replica_bit(primary);
+}
+
+void gather_taken(struct gather *g)
+{
+    uint64_t busy = 0;
+    for (uint32_t slot = 0; slot < REPLICA_NONE; slot++)
+        if (g->ops[slot] >= GATHER_BUSY_OPS) busy |= replica_bit(slot);
+    *g = (struct gather){.busy = busy, .missing = busy == 0 ? 0 : busy | g->busy};
+}
+
+void gather_synced(struct gather *g, uint64_t now_ms, uint64_t took_ms)
+{
+    g->until_ms = now_ms + (took_ms < GATHER_MS ? took_ms : GATHER_MS);
+}
+
+bool gather_waits(struct gather *g, uint64_t now_ms, bool batch_is_due)
+{
+    g->waits = batch_is_due && g->missing != 0 && now_ms < g->until_ms;
+    return g->waits;
+}
