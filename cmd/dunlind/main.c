@@ -171,6 +171,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
         o->personal_namespace = c->personal_namespace == NULL ? "" : c->personal_namespace;
     o->ping_s = (uint32_t)(c->ping_ms / 1000);
     o->ping_s_min = (uint32_t)(c->ping_ms_min / 1000);
+    o->max_inflight = (uint32_t)c->max_inflight;
     o->ping_budget = (uint32_t)c->ping_budget;
     o->pong_s = (uint32_t)(c->pong_ms / 1000);
     o->new_channels = (uint32_t)c->new_channels;

@@ -126,6 +126,7 @@ struct hub_ops {
     dun_err (*edge)(void *ctx, const struct edge_request *r);
     const struct dun_log *log;     /* may be NULL */
     struct budget *budget;         /* for an edge's channels; NULL: nobody is charged */
+    struct hub_bulk *bulk;         /* of all workers, by group; NULL: this hub is alone */
     _Atomic uint64_t *ping_load;   /* of all workers; needed if the options have a ping_budget */
     const struct hub_feeds *feeds; /* NULL: there are none */
     struct dashboard *dashboard;   /* only the admin listener has one */
@@ -237,6 +238,11 @@ struct hub_channels {
     size_t reclaim_bucket; /* where hub_channel_tick() continues */
     uint64_t last_bytes;   /* of all hub_channel.last */
     uint64_t sub_count;
+};
+
+/* The publishes of broadcasts and pipelined batches that a peer has in flight in one group. */
+struct hub_bulk {
+    atomic_uint count, bytes;
 };
 
 /* See publish/pending.c. */

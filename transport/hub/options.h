@@ -64,6 +64,7 @@ struct hub_options {
                                      * default one, NULL = there are no such channels */
     uint32_t ping_s, pong_s;        /* 0 = DUN_PING_S_DEFAULT, DUN_PONG_S_DEFAULT */
     uint32_t ping_s_min;            /* the shortest interval that a client gets by asking */
+    uint32_t max_inflight;          /* of a peer in one group; 0: DUN_INFLIGHT_MAX */
     uint32_t ping_budget;           /* extra pings a second, for the whole peer; 0: any number */
     uint32_t stale_s;               /* 0 = 10 */
     uint32_t idle_s;                /* between two HTTP requests; see hub_idle_s() */

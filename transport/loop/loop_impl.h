@@ -41,8 +41,9 @@ struct loop {
     struct page_log page_log;
     atomic_ullong bus_dropped; /* messages that the core could not pass on */
     char client_addr[DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
-    uint64_t clients_max;       /* of all workers */
-    atomic_uint clients;        /* likewise; counted only for config.connection_limit */
+    uint64_t clients_max; /* of all workers */
+    atomic_uint clients;  /* likewise; counted only for config.connection_limit */
+    struct hub_bulk bulk[DUN_GROUPS_MAX];
     _Atomic uint64_t ping_load; /* see protocol/ping.h */
     struct process process;
     struct cpu_watch cpu;

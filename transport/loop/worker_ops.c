@@ -185,6 +185,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .edge = ops_edge,
                             .budget = &o->l->edge.budget,
                             .ping_load = &o->l->ping_load,
+                            .bulk = o->l->bulk,
                             .feeds = o->l->config.feeds,
                             .change_voters = ops_change_voters,
                             .drain = ops_drain,

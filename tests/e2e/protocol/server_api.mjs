@@ -133,6 +133,18 @@ story('a pipelined batch answers as a plain one does, and each channel keeps its
   }
 });
 
+story('parallel batches at all workers together do not overfill their group', async () => {
+  for (const [inflight, batches, count, bytes] of [[1024, 40, 200, 1], [1024, 32, 15, 60_000], [16, 4, 300, 1]]) {
+    const config = `client: {insecure: true}\nworkers: 8\nreplication: {max_inflight: ${inflight}}`;
+    const own = await startCluster({ config });
+    const commands = Array(count).fill({ publish: { channel: 'one', data: 'x'.repeat(bytes) } });
+    const responses = await Promise.all(Array.from({ length: batches }, () => api(own.peers[0], 'batch', { commands, parallel: true })));
+    const published = responses.flatMap((response) => response.json().replies).filter((reply) => reply.publish);
+    assert.equal(published.length, batches * count);
+    await own.killAll();
+  }
+});
+
 story('a key may call its methods only, also in a batch, until it is withdrawn', async () => {
   const publish = { channel: 'shop', data: 1 };
   assert.equal((await api(n1, 'info', {}, keyed('shop'))).json().error.code, 103);

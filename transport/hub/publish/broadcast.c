@@ -3,7 +3,7 @@
  * memory several times over on every peer, and all other publishes would wait behind them.
  * (1) The message is stored once, here, until it was published to the last channel.
  * (2) All broadcasts of a hub together have at most BULK_BYTES_MAX bytes (plus one message) in
- *     flight, and BULK_GROUP_MAX publishes of one group.
+ *     flight. All hubs together leave half of a group's room to other publishes.
  * (3) Each channel has its own result: a publish that was never submitted is refused, not unknown.
  * (4) A broadcast continues even if its client has disconnected.
  * (5) Every other turn is the oldest broadcast's. If all only took turns, they would end together,
@@ -16,7 +16,6 @@
 #include "transport/hub/publish/publish.h"
 
 enum {
-    BULK_GROUP_MAX = DUN_INFLIGHT_MAX / 2, /* the rest is for other publishes */
     BULK_BYTES_MAX = 1 << 20,
     BULK_OVERHEAD = 256,       /* memory for each publish in flight, besides its bytes */
     BROADCASTS_MAX = 64 << 20, /* bytes of all broadcasts in a hub */
@@ -95,9 +94,16 @@ static void refuse(struct broadcast *b, uint32_t tag, dun_err e)
     if (b->s != NULL && b->s->phase == SESSION_OPEN) b->s->proto->replied(b->s, tag, &r);
 }
 
+/* A hub may always have one publish in a group, because only its own replies wake it. */
 static bool group_has_room(const struct hub *h, struct dun_slice channel)
 {
-    return h->pending.bulk_count[store_group_of(channel, h->options->group_count)] < BULK_GROUP_MAX;
+    uint32_t group = store_group_of(channel, h->options->group_count);
+    uint32_t own = h->pending.bulk_count[group], limit = h->options->max_inflight;
+    uint32_t room = (limit != 0 ? limit : DUN_INFLIGHT_MAX) / 2;
+    if (own == 0) return true;
+    if (h->ops.bulk == NULL) return own < room;
+    return atomic_load(&h->ops.bulk[group].count) < room &&
+           atomic_load(&h->ops.bulk[group].bytes) < BULK_BYTES_MAX;
 }
 
 static dun_err submit(struct hub *h, struct session *s, uint32_t tag, const struct hub_publish *p)

@@ -77,6 +77,10 @@ static void free_slot(struct hub *h, uint32_t index)
     h->pending.bulk_bytes -= p->bulk;
     h->pending.bulk_count[p->group] -= p->bulk != 0;
     h->pending.bulk_pending -= p->bulk != 0;
+    if (p->bulk != 0 && h->ops.bulk != NULL) {
+        atomic_fetch_sub(&h->ops.bulk[p->group].count, 1);
+        atomic_fetch_sub(&h->ops.bulk[p->group].bytes, p->bulk);
+    }
     h->pace.bytes -= p->bytes;
     p->used = false;
     p->gen = (p->gen + 1) & PENDING_GEN_MASK;
@@ -109,6 +113,10 @@ static void take_slot(struct hub *h, struct pending request)
     h->pending.bulk_bytes += request.bulk;
     h->pending.bulk_count[request.group] += request.bulk != 0;
     h->pending.bulk_pending += request.bulk != 0;
+    if (request.bulk != 0 && h->ops.bulk != NULL) {
+        atomic_fetch_add(&h->ops.bulk[request.group].count, 1);
+        atomic_fetch_add(&h->ops.bulk[request.group].bytes, request.bulk);
+    }
     request.gen = p->gen;
     request.used = true;
     *p = request;
