@@ -18,8 +18,8 @@ const env = { LD_PRELOAD: LIBRARY, FAKETIME_TIMESTAMP_FILE: clock, FAKETIME_NO_C
 const { peers: [peer] } = await startCluster({ peers: 1, tls: makeCertificate(scratchDir()), env });
 
 /** One request: whether @session was resumed, the next session, and the name of its key. */
-async function visit(session) {
-  const socket = tls.connect({ port: peer.ports.client, host: '127.0.0.1', session });
+async function visit(session, ciphers) {
+  const socket = tls.connect({ port: peer.ports.client, host: '127.0.0.1', session, ciphers });
   const seen = {};
   socket.on('session', (next) => (seen.session = next));
   socket.write('GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n');
@@ -32,6 +32,13 @@ async function visit(session) {
 
 const visitUntil = (what, wanted, session) =>
   until(what, 20_000, () => visit(session).then((seen) => wanted(seen) && seen), { every: 100 });
+
+story('a ticket for AES-256, which release 0.3.0 chose, resumes although AES-128 is preferred', async () => {
+  await visitUntil('tickets are made', ({ session }) => session !== undefined);
+  const { session } = await visit(undefined, 'TLS_AES_256_GCM_SHA384');
+  const next = await visit(session);
+  assert.ok(next.resumed && next.session !== undefined);
+});
 
 story('a ticket outlasts the next key, and each visit brings a new ticket', async () => {
   const first = await visitUntil('tickets are made', ({ session }) => session !== undefined);
