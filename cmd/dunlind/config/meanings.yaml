@@ -41,8 +41,9 @@
     voters](../run/configuration.md#peers-must-agree).
 - key: cluster.key, cluster.key_file
   meaning: >-
-    The key that encrypts traffic between peers. Generate it with `dunlin keygen`. You may list up to four keys: the
-    peer encrypts with the first, and decrypts with any. Without a key, peers can talk only over loopback.
+    The key that encrypts traffic between peers. Generate it with `dunlin keygen`. You may give up to four keys, one
+    on each line: the peer encrypts with the first, and decrypts with any.
+    Without a key, peers can talk only over loopback.
 - key: cluster.loss_timeout
   default_means: wait for ever
   meaning: >-
