@@ -8,6 +8,8 @@
 enum {
     LOOK_MS = 1000, /* a peer sends clients away after two seconds of trouble at the earliest */
     SHORT_PERCENT = 90,
+    STARVING_PERCENT = 75, /* beside one busy program, a thread waits for half the time at most */
+    WAITING_PERCENT = 25,
     LASTING_MS = 10000,
     RELIEF = 3 /* a calm second makes up for so many short ones */
 };
@@ -35,8 +37,7 @@ bool cpu_watch_look(struct cpu_watch *w, uint32_t count, uint64_t now_ms)
     if (now_ms - w->looked_ms < LOOK_MS) return false;
     for (uint32_t i = 0; i < count; i++)
         times[i] = read_times(atomic_load(&w->ids[i]));
-    cpu_watch_judge(w, times, count, now_ms);
-    return w->is_short;
+    return cpu_watch_judge(w, times, count, now_ms);
 }
 
 static void add_strain(struct cpu_watch *w, uint64_t ms)
@@ -48,10 +49,11 @@ static void add_strain(struct cpu_watch *w, uint64_t ms)
     w->lasting = w->strain_ms >= (w->lasting ? LASTING_MS / 2 : LASTING_MS);
 }
 
-void cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_t count,
+bool cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_t count,
                      uint64_t now_ms)
 {
     uint64_t ms = now_ms - w->looked_ms, most_ns = ms * 10000 * SHORT_PERCENT;
+    bool starves = false, waits = false;
     w->looked_ms = now_ms;
     w->is_short = false;
     for (uint32_t i = 0; i < count; i++) {
@@ -60,6 +62,10 @@ void cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_
         if (last.ran_ns == 0 || times[i].ran_ns == 0) continue;
         uint64_t waited_ns = times[i].waited_ns - last.waited_ns;
         uint64_t awake_ns = times[i].ran_ns - last.ran_ns + waited_ns;
+        /* Linux counts a wait only when it ends, which takes seconds for a worker that yields. */
+        if (awake_ns != 0) w->waits[i] = waited_ns > ms * 10000 * WAITING_PERCENT;
+        waits |= w->waits[i];
+        starves |= waited_ns > ms * 10000 * STARVING_PERCENT;
         if (awake_ns <= most_ns) continue;
         most_ns = awake_ns;
         w->is_short = true;
@@ -67,4 +73,6 @@ void cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_
         w->worst.waiting_percent = (uint32_t)(100 * waited_ns / awake_ns);
     }
     add_strain(w, ms);
+    atomic_store(&w->starves, starves);
+    return w->is_short || (waits && atomic_load(&w->yielded));
 }

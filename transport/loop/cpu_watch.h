@@ -17,9 +17,13 @@ struct cpu_times {
     uint64_t ran_ns, waited_ns;
 };
 
-/* Zero-initialise to start. All but `ids` belongs to the core. */
+/* Zero-initialise to start. All but the atomic fields belongs to the core. */
 struct cpu_watch {
     atomic_int ids[CPU_WATCH_THREADS];
+    atomic_bool
+        starves; /* a thread did little but wait for a processor between the last two looks */
+    atomic_bool yielded;           /* a worker has lowered its priority because of that */
+    bool waits[CPU_WATCH_THREADS]; /* the thread waited for a good part of that time */
     struct cpu_times last[CPU_WATCH_THREADS];
     uint64_t looked_ms;
     bool is_short;        /* between the last two looks */
@@ -33,7 +37,7 @@ void cpu_watch_enrol(struct cpu_watch *w, uint32_t thread);
 /* Reads the times of @count threads, unless it has just done so. Returns true if it finds a shortage. */
 bool cpu_watch_look(struct cpu_watch *w, uint32_t count, uint64_t now_ms);
 /* The part of a look that does no I/O. Times of zero are unknown. */
-void cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_t count,
+bool cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_t count,
                      uint64_t now_ms);
 
 #endif

@@ -133,8 +133,25 @@ static void release_batches(struct worker *w)
     uv_timer_start(&w->batch, on_wake, (wait_us + 999) / 1000, 0);
 }
 
+/* With a crowd, one broadcast takes so long that heartbeats must go first. But the worker then also
+ * yields to other programs, and cannot take that back, so it waits until the peer starves. */
+static void yield_to_core(struct worker *w)
+{
+    if (w->ops.yields || w->hub.clients.count < CROWD_CLIENTS || !atomic_load(&w->l->cpu.starves))
+        return;
+    w->ops.yields = true;
+    atomic_store(&w->l->cpu.yielded, true);
+    /* On Linux, this affects only the calling thread. */
+    if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + CROWD_NICE) != 0) return;
+    dun_log(w->l->config.log, DUN_LOG_INFO,
+            "worker_yields worker=%u why=\"the peer lacks processor time, so this worker has a "
+            "lower priority until the peer restarts\"",
+            w->index);
+}
+
 static void serve(struct worker *w)
 {
+    yield_to_core(w);
     inbox_attend(&w->inbox);
     take_inbox(w);
     if (w->stopping) return;
@@ -230,16 +247,6 @@ static void on_move(uv_timer_t *t)
         uv_timer_start(t, on_move, DRAIN_STEP_MS, 0);
 }
 
-/* With a crowd, one broadcast takes so long that heartbeats must go first. A worker with few clients
- * keeps its priority, because it would also yield to other programs, and could not take that back. */
-static void yield_if_crowded(struct worker *w)
-{
-    if (w->ops.yields || w->hub.clients.count < CROWD_CLIENTS) return;
-    w->ops.yields = true;
-    /* On Linux, this affects only the calling thread. */
-    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + CROWD_NICE);
-}
-
 static void on_tick(uv_timer_t *t)
 {
     struct worker *w = t->data;
@@ -248,7 +255,6 @@ static void on_tick(uv_timer_t *t)
      * one. Clients that get a ping each second would then miss one. */
     uv_update_time(t->loop);
     uv_timer_again(t);
-    yield_if_crowded(w);
     check_deadlines(w);
     accept_tick(&w->accept);
     conns_tick(&w->conns);

@@ -38,7 +38,6 @@ if (process.getuid() !== 0) {
   process.exit(77);
 }
 
-// Each storm needs its own cluster, because the benchmark counts on empty channels.
 async function staysAlive(targets) {
   const cluster = await startCluster({ config: CONFIG, edges: 2 });
   const allStayed = await idlers(cluster.all, 20);
@@ -59,14 +58,22 @@ async function staysAlive(targets) {
 story('peers with a fifth of a core stay alive through a reconnect storm at the edges', () => staysAlive('edges'));
 story('and through one at the voters', () => staysAlive('peers'));
 
-story('only a worker with a crowd yields to the other threads', async () => {
-  const { peers: [peer] } = await startCluster({ peers: 1, config: CONFIG });
+story('a worker with a crowd yields to the other threads, but only once the peer starves', async () => {
+  const cluster = await startCluster({ peers: 1, config: CONFIG });
+  const [peer] = cluster.peers;
   const tasks = `/proc/${peer.process.pid}/task`;
   const yielding = () =>
     readdirSync(tasks).filter((id) => getPriority(Number(id)) > getPriority()).map((id) => readFileSync(`${tasks}/${id}/comm`, 'utf8'));
-  assert.deepEqual(yielding(), []);
   const crowd = run(dunlinBench, ['fanout', '--server', peer.url, '--subscribers', '8000', '--messages', '1000000']);
-  await until('a thread yields', 60_000, () => yielding().length > 0);
-  assert.deepEqual(yielding(), ['dunlin-worker\n']);
-  crowd.child.kill();
+  await until('the crowd gets messages', 60_000, async () => (await total([peer], 'dunlin_published_total')) > 2000);
+  assert.deepEqual(yielding(), []);
+  const group = throttle(peer.process.pid, 0.05);
+  try {
+    await until('a thread yields', 60_000, () => peer.log.some((line) => line.includes(' worker_yields ')));
+    assert.deepEqual(yielding(), ['dunlin-worker\n']);
+  } finally {
+    crowd.child.kill();
+    await cluster.killAll();
+    rmdirSync(group);
+  }
 });
