@@ -229,11 +229,19 @@ static bool is_silent_for(const struct edge_client *c, uint64_t ms)
                             ms + (c->serial == 0 ? DIAL_TRIPS : 1) * c->trip_ms);
 }
 
-/* If no other voter replies either, all may be busy. To open many channels again would make that worse. */
+/* If no other voter replies either, all may be busy. To dial again and open many channels would
+ * make that worse. */
 static uint64_t patience_ms(const struct edge_client *c, bool has_other)
 {
     if (has_other) return c->serial == 0 ? LATE_MS : SILENT_MS;
-    return c->serial != 0 && c->channels.count >= MANY_CHANNELS ? ALL_SILENT_MS : SILENT_MS;
+    return c->channels.count >= MANY_CHANNELS ? ALL_SILENT_MS : SILENT_MS;
+}
+
+/* On a starved host, the voters are briefly unready in turn, and each move adds to their work. */
+static bool bears_with_voter(const struct edge_client *c)
+{
+    uint64_t since_ms = c->ready_ms > c->begun_ms ? c->ready_ms : c->begun_ms;
+    return edge_host_is_starved(c->host) && !edge_host_waited(c->host, since_ms, SILENT_MS);
 }
 
 /* An unready voter still passes on what it commits, so we stay unless another one is ready. */
@@ -246,7 +254,7 @@ void edge_voter_watch(struct edge_client *c)
     bool has_other = best_voter(c, OTHER_VOTER | PROVEN_VOTER, &other);
     if (is_silent_for(c, patience_ms(c, has_other)))
         move_on(c, has_other, "it does not answer");
-    else if (unready && has_other)
+    else if (unready && has_other && !bears_with_voter(c))
         move_on(c, false, "it is not ready");
     else
         probe_others(c);

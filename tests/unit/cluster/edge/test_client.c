@@ -158,6 +158,18 @@ static void an_unready_voter_is_left_only_for_a_ready_one(void **state)
     assert_true(uses(&far) && edge_client_is_ready(edge.client));
 }
 
+static void a_starved_edge_bears_with_an_unready_voter_for_a_while(void **state)
+{
+    (void)state;
+    run(200);
+    edge.host.starved_until_ms = UINT64_MAX;
+    fake_host_serve(&near, false);
+    run(4000);
+    assert_true(uses(&near));
+    run(1500);
+    assert_true(uses(&far));
+}
+
 static void a_voter_that_refuses_the_session_is_passed_over(void **state)
 {
     (void)state;
@@ -271,6 +283,7 @@ int main(void)
         STORY(the_edges_own_pause_is_not_blamed_on_its_voter),
         STORY(without_any_voter_an_edge_is_unready_within_two_seconds),
         STORY(behind_a_slow_link_an_edge_has_the_time_to_move),
+        STORY(a_starved_edge_bears_with_an_unready_voter_for_a_while),
         STORY(an_unready_voter_is_left_only_for_a_ready_one),
         STORY(a_voter_that_refuses_the_session_is_passed_over),
         STORY(an_edge_returns_to_its_best_voter_once_that_has_all_recent_messages),
