@@ -4,6 +4,7 @@
 void gather_appended(struct gather *g, uint32_t primary)
 {
     g->ops[primary]++;
+    g->has_ops = true;
     g->missing &= ~replica_bit(primary);
 }
 
@@ -22,6 +23,6 @@ void gather_synced(struct gather *g, uint64_t now_ms, uint64_t took_ms)
 
 bool gather_waits(struct gather *g, uint64_t now_ms, bool batch_is_due)
 {
-    g->waits = batch_is_due && g->missing != 0 && now_ms < g->until_ms;
+    g->waits = batch_is_due && g->has_ops && g->missing != 0 && now_ms < g->until_ms;
     return g->waits;
 }

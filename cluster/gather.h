@@ -16,7 +16,8 @@ struct gather {
     uint64_t busy;               /* in the last batch */
     uint64_t missing;            /* busy primaries that have nothing in the next batch yet */
     uint64_t until_ms;
-    bool waits; /* a batch is due, and gather_waits() must be asked again by until_ms */
+    bool has_ops; /* the next batch has any */
+    bool waits;   /* a batch is due, and gather_waits() must be asked again by until_ms */
 };
 
 void gather_appended(struct gather *g, uint32_t primary);
