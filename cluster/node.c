@@ -388,6 +388,12 @@ const struct swim *node_swim(const struct node *n)
     return n->peers.swim;
 }
 
+bool node_packet_can_wait(const struct node *n, const char *name)
+{
+    return role_replicates(&n->role) &&
+           replicas_find(&n->groups.shared.replicas, name) == REPLICA_NONE;
+}
+
 struct dun_id node_id(const struct node *n)
 {
     return n->groups.shared.replicas.ids[n->groups.shared.replicas.self];

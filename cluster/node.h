@@ -366,6 +366,8 @@ struct node_group {
     bool sealing;                /* the log ends in a SEAL that is not applied */
 };
 void node_group(const struct node *n, uint32_t group, struct node_group *out);
+/* Returns true if this peer is a replica and @name is none, so that the packets of replicas go first. */
+bool node_packet_can_wait(const struct node *n, const char *name);
 struct dun_id node_id(const struct node *n); /* it changes when the node drops its groups */
 /* Asserts every internal invariant; slow, for tests. */
 void node_check(const struct node *n);

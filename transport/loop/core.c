@@ -10,7 +10,9 @@
  *     the node refuses it, or by WORKER_FAIL_PENDING when the node starts anew.
  * (2) The workers are told what to do for clients as the node decides it (core_report.h).
  * (3) However full the inbox is, the core's thread works on it for CORE_SLICE_MS at a time. In
- *     between it handles timers and gossip, which has an inbox of its own. */
+ *     between it handles timers and gossip, which has an inbox of its own.
+ * (4) Once a turn has read packets for CORE_READ_MS, those of edges go through the inbox, in their
+ *     order. So voters hear each other in time, however much work the edges bring. */
 #include "transport/loop/core.h"
 
 #include "base/arena.h"
@@ -28,6 +30,8 @@ enum {
     CORE_BYTES_MAX = 64 << 20, /* and as many that are being worked on */
     CORE_GOSSIP_BYTES_MAX = 16 << 20,
     CORE_SLICE_MS = 2,
+    CORE_READ_MS = 10,
+    CORE_DEFERRED_MAX = 8 << 20,
     CORE_LOOK_MS = 20, /* between looks at readiness; a peer that serves looks only on ticks */
     CHANGE_WAIT_MS = 450,
     DRAIN_CLIENTS_MS = 2000,
@@ -45,8 +49,10 @@ struct core {
     struct inbox inbox, gossip;
     struct inbox_item *items; /* taken from the inbox; those before item_at are done */
     uint32_t item_at, item_count;
-    pthread_mutex_t own; /* whoever holds it is the core */
-    atomic_bool wanted;  /* by the core's own thread: others must not take it now */
+    size_t deferred_bytes; /* of the packets in the inbox; see (4) */
+    uint64_t reading_ms;   /* when this turn got its first packet; 0: it has had none */
+    pthread_mutex_t own;   /* whoever holds it is the core */
+    atomic_bool wanted;    /* by the core's own thread: others must not take it now */
     uv_timer_t deadline;
     uv_idle_t hurry;            /* the deadline has passed, so the poll must not wait */
     uv_check_t turn;            /* after each poll of the sockets and inboxes */
@@ -333,6 +339,7 @@ static void dispatch(struct core *c, struct inbox_item *item)
     case CORE_SUBMIT: on_submit(c, item->ptr); return;
     case CORE_CAST: core_bus_send(&c->bus, c->node, item->ptr, item->arg); return;
     case CORE_PACKET:
+        if (p->plane == NODE_REPLICATION) c->deferred_bytes -= item->bytes;
         on_packet(c, p->plane, p->from_name, p->from_boot, dun_slice(p->bytes, p->len));
         return;
     case CORE_LOST: on_lost(c, p); return;
@@ -359,10 +366,8 @@ static bool idle(struct core *c)
     return c->item_at == c->item_count && inbox_empty(&c->inbox);
 }
 
-static void on_inbox(void *ctx)
+static void work_for_slice(struct core *c)
 {
-    struct core *c = ctx;
-    own(c);
     uint64_t end_ns = dun_clock_mono_ns() + (uint64_t)CORE_SLICE_MS * 1000000;
     if (c->item_at == c->item_count) {
         c->item_count = inbox_take(&c->inbox, &c->items);
@@ -370,6 +375,13 @@ static void on_inbox(void *ctx)
     }
     while (c->item_at < c->item_count && dun_clock_mono_ns() < end_ns)
         handle(c, &c->items[c->item_at++]);
+}
+
+static void on_inbox(void *ctx)
+{
+    struct core *c = ctx;
+    own(c);
+    work_for_slice(c);
     if (!idle(c)) inbox_wake(&c->inbox); /* also for items that arrived meanwhile */
     c->unflushed = true;
     pthread_mutex_unlock(&c->own);
@@ -393,10 +405,27 @@ static void on_gossip(void *ctx)
     pthread_mutex_unlock(&c->own);
 }
 
+static bool must_defer(struct core *c, const char *from_name)
+{
+    uint64_t now_ms = dun_clock_mono_ms();
+    if (c->reading_ms == 0) c->reading_ms = now_ms;
+    return (c->deferred_bytes != 0 || now_ms - c->reading_ms >= CORE_READ_MS) &&
+           node_packet_can_wait(c->node, from_name);
+}
+
 void core_packet(struct core *c, const char *from_name, uint64_t from_boot, struct dun_slice bytes)
 {
     own(c);
-    on_packet(c, NODE_REPLICATION, from_name, from_boot, bytes);
+    if (must_defer(c, from_name)) {
+        struct inbox_item item =
+            mail_packet(CORE_PACKET, NODE_REPLICATION, from_name, from_boot, bytes);
+        while (c->deferred_bytes > CORE_DEFERRED_MAX && !idle(c))
+            work_for_slice(c);
+        c->deferred_bytes += item.bytes;
+        mail_force_core(&c->l->mail, item);
+    } else {
+        on_packet(c, NODE_REPLICATION, from_name, from_boot, bytes);
+    }
     c->unflushed = true;
     pthread_mutex_unlock(&c->own);
 }
@@ -515,8 +544,9 @@ static void follow_drain(struct core *c)
 static void follow_cpu(struct core *c, uint64_t now)
 {
     if (!cpu_watch_look(&c->l->cpu, CPU_WATCH_FIRST_WORKER + c->l->config.workers, now)) return;
+    const struct cpu_watch *w = &c->l->cpu;
     struct node_event ev = {.type = NODE_EV_CPU_SHORT,
-                            .starved = c->l->cpu.worst.waiting_percent > 50};
+                            .starved = !w->is_short || w->worst.waiting_percent > 50};
     dun_err e = loop_step(c->node, &ev);
     DUN_ASSERT(e == DUN_OK);
 }
@@ -575,6 +605,7 @@ static void on_turn(uv_check_t *turn)
     struct core *c = turn->data;
     if (!c->unflushed && dun_clock_mono_ms() < c->armed_ms) return;
     c->unflushed = false;
+    c->reading_ms = 0;
     uv_idle_stop(&c->hurry);
     own(c);
     uint64_t now = dun_clock_mono_ms();

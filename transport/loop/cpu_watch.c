@@ -9,7 +9,8 @@ enum {
     LOOK_MS = 1000, /* a peer sends clients away after two seconds of trouble at the earliest */
     SHORT_PERCENT = 90,
     STARVING_PERCENT = 75, /* beside one busy program, a thread waits for half the time at most */
-    WAITING_PERCENT = 25,
+    WAITING_PERCENT = 10,
+    WAITING_RATIO = 4,
     LASTING_MS = 10000,
     RELIEF = 3 /* a calm second makes up for so many short ones */
 };
@@ -63,7 +64,9 @@ bool cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_
         uint64_t waited_ns = times[i].waited_ns - last.waited_ns;
         uint64_t awake_ns = times[i].ran_ns - last.ran_ns + waited_ns;
         /* Linux counts a wait only when it ends, which takes seconds for a worker that yields. */
-        if (awake_ns != 0) w->waits[i] = waited_ns > ms * 10000 * WAITING_PERCENT;
+        if (awake_ns != 0)
+            w->waits[i] = waited_ns > ms * 10000 * WAITING_PERCENT &&
+                          waited_ns > WAITING_RATIO * (awake_ns - waited_ns);
         waits |= w->waits[i];
         starves |= waited_ns > ms * 10000 * STARVING_PERCENT;
         if (awake_ns <= most_ns) continue;
@@ -74,5 +77,5 @@ bool cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_
     }
     add_strain(w, ms);
     atomic_store(&w->starves, starves);
-    return w->is_short || (waits && atomic_load(&w->yielded));
+    return w->is_short || (waits && atomic_load(&w->crowded));
 }

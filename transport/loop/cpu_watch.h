@@ -2,7 +2,9 @@
  * Why: such a peer keeps its clients (cluster/service.h), and the operator must learn why it is slow.
  * A thread is short if it hardly ever sleeps, so that it either runs or waits for a processor. That
  * one measure covers too much work, a busy host and a container's limit. A process that is stopped,
- * or waits for its disk, is not short. Without /proc/PID/schedstat, no peer is. */
+ * or waits for its disk, is not short. Without /proc/PID/schedstat, no peer is.
+ * To move a crowd of clients would overwhelm a busy host. So for a peer with a crowd, long waits count as
+ * a shortage even if the thread has little to do. They cause no finding. */
 #ifndef DUN_TRANSPORT_LOOP_CPU_WATCH_H
 #define DUN_TRANSPORT_LOOP_CPU_WATCH_H
 
@@ -22,8 +24,8 @@ struct cpu_watch {
     atomic_int ids[CPU_WATCH_THREADS];
     atomic_bool
         starves; /* a thread did little but wait for a processor between the last two looks */
-    atomic_bool yielded;           /* a worker has lowered its priority because of that */
-    bool waits[CPU_WATCH_THREADS]; /* the thread waited for a good part of that time */
+    atomic_bool crowded;           /* a worker has had a crowd of clients */
+    bool waits[CPU_WATCH_THREADS]; /* the thread waited far longer than it ran */
     struct cpu_times last[CPU_WATCH_THREADS];
     uint64_t looked_ms;
     bool is_short;        /* between the last two looks */

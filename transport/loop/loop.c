@@ -356,19 +356,6 @@ void loop_destroy(struct loop *l)
 /* ---- from the links ---- */
 
 /* Gossip and lost links share the inbox that submits cannot delay. */
-static void push_urgent(struct loop *l, enum core_item type, enum node_plane plane,
-                        const char *name, uint64_t boot, struct dun_slice bytes)
-{
-    struct loop_packet *p = dun_malloc(sizeof *p + bytes.len);
-    p->plane = plane;
-    p->from_boot = boot;
-    p->len = bytes.len;
-    snprintf(p->from_name, sizeof p->from_name, "%s", name);
-    if (bytes.len > 0) memcpy(p->bytes, bytes.data, bytes.len);
-    struct inbox_item item = {.type = type, .ptr = p, .bytes = sizeof *p + bytes.len};
-    (void)mail_push_core(&l->mail, item);
-}
-
 static void on_packet(void *ctx, enum node_plane plane, const char *from_name, uint64_t from_boot,
                       struct dun_slice bytes)
 {
@@ -376,12 +363,14 @@ static void on_packet(void *ctx, enum node_plane plane, const char *from_name, u
     if (plane == NODE_REPLICATION)
         core_packet(l->core, from_name, from_boot, bytes);
     else
-        push_urgent(l, CORE_PACKET, plane, from_name, from_boot, bytes);
+        (void)mail_push_core(&l->mail,
+                             mail_packet(CORE_PACKET, plane, from_name, from_boot, bytes));
 }
 
 static void on_lost(void *ctx, enum node_plane plane, const char *addr)
 {
-    push_urgent(ctx, CORE_LOST, plane, addr, 0, dun_slice("", 0));
+    struct loop *l = ctx;
+    (void)mail_push_core(&l->mail, mail_packet(CORE_LOST, plane, addr, 0, dun_slice("", 0)));
 }
 
 struct link_events loop_link_events(struct loop *l)

@@ -102,6 +102,18 @@ void mail_deinit_inbox(struct inbox *b, void (*drop)(struct inbox_item *item))
     inbox_deinit(b);
 }
 
+struct inbox_item mail_packet(enum core_item type, enum node_plane plane, const char *name,
+                              uint64_t boot, struct dun_slice bytes)
+{
+    struct loop_packet *p = dun_malloc(sizeof *p + bytes.len);
+    p->plane = plane;
+    p->from_boot = boot;
+    p->len = bytes.len;
+    snprintf(p->from_name, sizeof p->from_name, "%s", name);
+    if (bytes.len > 0) memcpy(p->bytes, bytes.data, bytes.len);
+    return (struct inbox_item){.type = type, .ptr = p, .bytes = sizeof *p + bytes.len};
+}
+
 bool mail_push_core(struct mail *m, struct inbox_item item)
 {
     bool urgent = item.type == CORE_PACKET || item.type == CORE_LOST;

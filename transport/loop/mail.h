@@ -154,6 +154,10 @@ void mail_drop_for_worker(struct inbox_item *item);
 /* Frees the items left in @b with @drop, one of the two functions above, and deinitialises @b. */
 void mail_deinit_inbox(struct inbox *b, void (*drop)(struct inbox_item *item));
 
+/* Returns an item with a new struct loop_packet. */
+struct inbox_item mail_packet(enum core_item type, enum node_plane plane, const char *name,
+                              uint64_t boot, struct dun_slice bytes);
+
 /* These two return false if the inbox is full or closed. */
 bool mail_push_core(struct mail *m, struct inbox_item item);
 bool mail_push_worker(struct mail *m, uint32_t worker, struct inbox_item item);

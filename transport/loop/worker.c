@@ -140,7 +140,6 @@ static void yield_to_core(struct worker *w)
     if (w->ops.yields || w->hub.clients.count < CROWD_CLIENTS || !atomic_load(&w->l->cpu.starves))
         return;
     w->ops.yields = true;
-    atomic_store(&w->l->cpu.yielded, true);
     /* On Linux, this affects only the calling thread. */
     if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + CROWD_NICE) != 0) return;
     dun_log(w->l->config.log, DUN_LOG_INFO,
@@ -255,6 +254,7 @@ static void on_tick(uv_timer_t *t)
      * one. Clients that get a ping each second would then miss one. */
     uv_update_time(t->loop);
     uv_timer_again(t);
+    if (w->hub.clients.count >= CROWD_CLIENTS) atomic_store(&w->l->cpu.crowded, true);
     check_deadlines(w);
     accept_tick(&w->accept);
     conns_tick(&w->conns);

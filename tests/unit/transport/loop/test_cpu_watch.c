@@ -71,7 +71,7 @@ static void a_worker_that_yields_is_short_while_it_gets_no_turn(void **state)
     (void)state;
     struct cpu_watch w = {0};
     assert_false(spend(&w, 2, CPU_WATCH_FIRST_WORKER, 10, 600));
-    w.yielded = true;
+    w.crowded = true;
     assert_true(spend(&w, 8, CPU_WATCH_FIRST_WORKER, 0, 0));
     assert_false(spend(&w, 1, CPU_WATCH_FIRST_WORKER, 10, 10));
 }
