@@ -44,6 +44,7 @@ static const struct sim_schedule stories[] = {
     {"skipped_by_copy", sim_skipped_by_copy},
     {"waiting_beside_churn", sim_waiting_beside_churn},
     {"source_killed", sim_source_killed},
+    {"open_sole_voter_wakes", sim_sole_voter_wakes},
     {"open_old_tool_undoes", sim_old_tool_undoes},
     {"open_old_tool_ignores_cancel", sim_old_tool_ignores_cancel},
     {"reused_address", sim_reused_address},

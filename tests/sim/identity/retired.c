@@ -169,3 +169,27 @@ bool sim_force_outranks_change(bool trace)
 {
     return world_tell(force_outranks_change, 4, trace);
 }
+
+/* The only voter freezes, and another machine serves under its name for a while. */
+static void sole_voter_wakes(struct world *w)
+{
+    struct host_file file = {.name = "n1", .voters = "1", .join = "01"};
+    world_start(w, 0, file);
+    EXPECT(w, world_until_ready(w, "0", 20000) && world_publish(w, 0, 0, "old"));
+    uint64_t old_epoch = world_epoch(w, 0, 0);
+    struct node *frozen = w->hosts[0].node;
+    w->hosts[0].node = NULL;
+    world_start(w, 1, file);
+    EXPECT(w, world_until_ready(w, "1", 20000) && world_publish(w, 1, 0, "new"));
+    EXPECT(w, world_epoch(w, 1, 0) > old_epoch);
+    world_crash(w, "1");
+    w->hosts[0].node = frozen;
+    world_run(w, 1000);
+    EXPECT_NAMED(w, "sole_voter_wakes",
+                 !world_status(w, 0).ready || world_epoch(w, 0, 0) != old_epoch);
+}
+
+bool sim_sole_voter_wakes(bool trace)
+{
+    return world_tell(sole_voter_wakes, 1, trace);
+}

@@ -44,5 +44,6 @@ bool sim_older_peer_stays_out(bool trace);
 bool sim_files_without_id(bool trace);
 bool sim_spare_misses_first_id(bool trace);
 bool sim_beside_cluster_without_id(bool trace);
+bool sim_sole_voter_wakes(bool trace);
 
 #endif
