@@ -1,5 +1,5 @@
-/* cluster/gather.c: see the header. */
-#include "cluster/gather.h"
+/* cluster/vsr/gather.c: see the header. */
+#include "cluster/vsr/gather.h"
 
 void gather_appended(struct gather *g, uint32_t primary)
 {

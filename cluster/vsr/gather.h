@@ -1,10 +1,10 @@
-/* cluster/gather.h: lets one sync of the log serve the packets of all busy primaries.
+/* cluster/vsr/gather.h: lets one sync of the log serve the packets of all busy primaries.
  * Why: the first packet to arrive would start a batch, and the others would need one more.
  * (1) A primary is busy if it had GATHER_BUSY_OPS operations in one of the last two batches.
  * (2) Nothing waits unless the last batch had a busy primary, so a lone publish never does.
  * (3) The disk is idle for no longer than that batch took, and for GATHER_MS at most. */
-#ifndef DUN_CLUSTER_GATHER_H
-#define DUN_CLUSTER_GATHER_H
+#ifndef DUN_CLUSTER_VSR_GATHER_H
+#define DUN_CLUSTER_VSR_GATHER_H
 
 #include "cluster/replicas.h"
 

@@ -1,11 +1,11 @@
-/* tests/unit/cluster/test_gather.c: when the next batch of the log waits for other primaries. */
+/* tests/unit/cluster/vsr/test_gather.c: when the next batch of the log waits for other primaries. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
-#include "cluster/gather.h"
+#include "cluster/vsr/gather.h"
 
 enum { NOW_MS = 1000 };
 
