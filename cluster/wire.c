@@ -433,5 +433,6 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
     if (one_more) *optional = mp_read_uint(r);
     if (has_chosen) out->chosen.view = read_view(r);
     if (has_chosen) out->chosen.inherited = read_view(r);
+    if (has_chosen && out->chosen.view.era == 0) return DUN_E_MALFORMED;
     return mp_ok(r) ? DUN_OK : DUN_E_MALFORMED;
 }
