@@ -318,16 +318,16 @@ void edge_voter_heard(struct edge_client *c, const struct edge_header *h)
 /* Publishes should wait while we go from one voter to the next, on a slow link too. */
 static uint64_t stays_ready_ms(const struct edge_client *c)
 {
-    if (edge_client_has_contact(c) && !c->voter_ready) /* the time for a probe */
-        return 2 * (uint64_t)EDGE_BEAT_MS + DIAL_TRIPS * c->trip_ms;
+    if (edge_client_has_contact(c) && !c->voter_ready && !edge_host_is_starved(c->host))
+        return 2 * (uint64_t)EDGE_BEAT_MS + DIAL_TRIPS * c->trip_ms; /* the time for a probe */
     uint64_t move_ms = SILENT_MS + EDGE_BEAT_MS + DIAL_TRIPS * c->trip_ms;
     return move_ms < READY_MS ? READY_MS : move_ms < READY_MS_MAX ? move_ms : READY_MS_MAX;
 }
 
 static bool is_cut_off(const struct edge_client *c)
 {
-    return edge_host_waited(c->host, c->ready_ms, CUT_OFF_MS) &&
-           edge_host_waited(c->host, c->answered_ms, CUT_OFF_MS);
+    return edge_host_passed(c->host, c->ready_ms, CUT_OFF_MS) &&
+           edge_host_passed(c->host, c->answered_ms, CUT_OFF_MS);
 }
 
 void edge_voter_tick(struct edge_client *c)
@@ -346,6 +346,6 @@ void edge_voter_tick(struct edge_client *c)
     connect_source(c);
     c->ready |= c->heard_ready;
     c->heard_ready = false;
-    if (edge_host_waited(c->host, c->ready_ms, stays_ready_ms(c)) || is_cut_off(c))
+    if (edge_host_passed(c->host, c->ready_ms, stays_ready_ms(c)) || is_cut_off(c))
         c->ready = false;
 }

@@ -65,12 +65,17 @@ static inline bool edge_host_is_starved(const struct edge_host *h)
 }
 
 /* Returns true if @ms have passed since @since_ms. Returns false for two heartbeats after a pause
- * of this process, because the pause may be the reason for the delay. A starved process waits longer. */
+ * of this process, because the pause may be the reason for the delay. */
+static inline bool edge_host_passed(const struct edge_host *h, uint64_t since_ms, uint64_t ms)
+{
+    return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
+}
+
+/* The same for giving up on the other side. A starved process waits longer before it does that. */
 static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms, uint64_t ms)
 {
     enum { STARVED_PATIENCE = 4 };
-    if (edge_host_is_starved(h)) ms *= STARVED_PATIENCE;
-    return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
+    return edge_host_passed(h, since_ms, edge_host_is_starved(h) ? STARVED_PATIENCE * ms : ms);
 }
 
 struct edge_candidate {

@@ -409,11 +409,10 @@ static void a_starved_edge_waits_longer_for_its_voter(void **state)
     struct node_event starved = {.type = NODE_EV_CPU_SHORT, .starved = true};
     isolate_edge(t);
     assert_int_equal(net_event(t, EDGE, starved), DUN_OK);
-    net_run(t, 4000);
-    assert_true(status(t, EDGE).ready);
-    assert_int_equal(status(t, EDGE).edge.moves, moves);
-    net_run(t, 1500);
+    net_run(t, 2000);
     assert_false(status(t, EDGE).ready);
+    net_run(t, 2000);
+    assert_int_equal(status(t, EDGE).edge.moves, moves);
     finish(t);
 }
 
