@@ -165,7 +165,8 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
-    if (begins_unaware(s, p, group, now->roster, old)) {
+    bool unaware = begins_unaware(s, p, group, now->roster, old);
+    if (unaware) {
         find(&s->groups[group], old->era, old->number)->prevails = true;
         /* The second cluster has an epoch and a history of its own. */
         if (sim_loss_barred(s)) s->loss_excused = true;
@@ -183,8 +184,15 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
     s->sole_namesake |= p->has_namesake && !other_names && old->roster.quorum == 1;
     for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
         const struct sim_peer *q = &s->peers[i];
-        if (q->up && roster_is_member(&old->roster, q->name, q->id) &&
-            q->had[group].commit > now->op)
+        if (!q->up || !roster_is_member(&old->roster, q->name, q->id) ||
+            q->had[group].commit <= now->op)
+            continue;
+        s->forked = unaware;
+        if (unaware)
+            sim_fail_named(s, "removed_voter_serves",
+                           "%s has forgotten its removal, and begins an era beside %s", p->name,
+                           q->name);
+        else
             sim_fail(
                 s, "%s begins an era of group %u at op %" PRIu64 ", but %s has committed %" PRIu64,
                 p->name, group, now->op, q->name, q->had[group].commit);
