@@ -35,6 +35,13 @@ struct hub_scoped_key {
     uint32_t scopes; /* a bit for each; the API numbers them */
 };
 
+/* The hub only carries these for transport/protocol/mqtt/. */
+struct mqtt_options {
+    const char *namespace;          /* the name of a tree; NULL: MQTT is off */
+    const struct mqtt_users *users; /* NULL: there are none */
+    uint32_t session_expiry_max_s;
+};
+
 struct hub_options {
     const char *name, *version; /* this peer's */
     const char *commit;         /* of its sources; NULL: unknown */
@@ -78,6 +85,7 @@ struct hub_options {
     bool single_connection;         /* see presence/sole.h */
     bool server_time;               /* the reply to a connect has the time */
     struct backend_options backend;
+    struct mqtt_options mqtt;
     bool census; /* something needs census.h: joins and leaves, or events for the backend */
     /* The new channels of all workers; see log/quota.h. NULL: namespaces have no limit. */
     struct quota_ledger *ledger;

@@ -1,0 +1,14 @@
+/* transport/protocol/mqtt/mqtt.h: MQTT as a client protocol; README.md is the map of this folder. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_MQTT_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_MQTT_H
+
+#include "transport/codec/http.h"
+#include "transport/hub/client.h"
+
+/* For a listener whose clients speak MQTT from their first byte. */
+extern const struct protocol protocol_mqtt;
+
+/* Handles a request for /mqtt, which is to open a WebSocket. */
+void mqtt_upgrade(struct session *s, const struct http_request *req);
+
+#endif

@@ -1,0 +1,17 @@
+/* transport/protocol/mqtt/users.h: the users that the configuration lists for MQTT, by name.
+ * Threads: a table does not change once it is in use, so any thread may read it. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_USERS_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_USERS_H
+
+#include "base/slice.h"
+
+struct mqtt_users;
+
+enum mqtt_user_verdict { MQTT_USER_UNKNOWN, MQTT_USER_WRONG_PASSWORD, MQTT_USER_GRANTED };
+
+/* With MQTT_USER_GRANTED, *@acl is JSON in the form of a token's claim `acl`, or empty. It borrows from
+ * @users, has full channel names, and may have the placeholders {user} and {client}. */
+enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,
+                                        struct dun_slice password, struct dun_slice *acl);
+
+#endif
