@@ -12,6 +12,7 @@
 #include "cmd/dunlind/config/config_backend.h"
 #include "cmd/dunlind/config/config_hash.h"
 #include "cmd/dunlind/config/config_listen.h"
+#include "cmd/dunlind/config/config_mqtt.h"
 #include "cmd/dunlind/config/config_resources.h"
 #include "cmd/dunlind/config/config_resume.h"
 #include "cmd/dunlind/config/config_tls.h"
@@ -30,6 +31,7 @@
 #include "transport/link/link.h"
 #include "transport/link/link_host.h"
 #include "transport/loop/loop.h"
+#include "transport/protocol/mqtt/mqtt.h"
 #include "transport/protocol/route.h"
 
 #include <signal.h>
@@ -40,6 +42,7 @@
 #include <unistd.h>
 
 _Static_assert((int)CONFIG_WORKERS_MAX <= (int)LOOP_WORKERS_MAX, "the loop can run them all");
+_Static_assert(CONFIG_LISTEN_MAX + 4 <= LOOP_LISTENERS_MAX, "one for balancers, three for MQTT");
 _Static_assert(sizeof(DUN_VERSION "+" DUN_GIT_COMMIT) <= DUN_NAME_MAX + 1,
                "peers refuse gossip metadata with a longer version");
 
@@ -100,6 +103,26 @@ static bool stays_on_v4(const struct config *c, const char *key)
     return config_source_of(c, key)->from.len == 0 && !link_host_needs_v6();
 }
 
+static void add_mqtt_listeners(const struct app *a, const struct config *c, struct loop_config *lc)
+{
+    const char *plain = config_mqtt_listen(c);
+    if (plain != NULL && c->insecure && stays_on_v4(c, "mqtt.listen")) plain = "0.0.0.0:1883";
+    const struct loop_listener all[] = {
+        {.key = "mqtt.listen", .addr = plain, .stream = &stream_tcp},
+        {.key = "mqtt.tls_listen", .addr = c->mqtt.tls_listen, .stream = &stream_tls_mqtt},
+        {.key = "mqtt.proxy_protocol",
+         .addr = c->mqtt.proxied,
+         .stream = c->mqtt.tls_listen != NULL ? &stream_tls_mqtt : &stream_tcp,
+         .proxied = true}};
+    for (size_t i = 0; i < DUN_COUNT(all); i++) {
+        struct loop_listener l = all[i];
+        l.carrier = a->tls;
+        l.protocol = &protocol_mqtt;
+        l.metrics = METRICS_NONE;
+        if (l.addr != NULL) lc->listeners[lc->listener_count++] = l;
+    }
+}
+
 static void add_listeners(const struct app *a, const struct config *c, struct loop_config *lc)
 {
     /* In the order of the words of client.metrics. */
@@ -117,6 +140,7 @@ static void add_listeners(const struct app *a, const struct config *c, struct lo
     client.key = "client.proxy_protocol";
     client.proxied = true;
     if (client.addr != NULL) lc->listeners[lc->listener_count++] = client;
+    add_mqtt_listeners(a, c, lc);
     if (strcmp(c->admin_listen, CONFIG_NONE) != 0)
         lc->admin = (struct loop_listener){.addr = c->admin_listen,
                                            .stream = &stream_tcp,
@@ -182,6 +206,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->token_key_count = c->token_keys.count;
     o->token_leeway_s = (uint32_t)((c->token_leeway_ms + 999) / 1000);
     o->backend = config_backend(c);
+    o->mqtt = config_mqtt(c);
     o->issuer = c->token_issuer;
     o->audience = c->token_audience;
     o->token_ops = keys_token_ops(&a->keys);
@@ -250,6 +275,28 @@ static void warn_memory_limit(const struct app *a, const struct config *c)
     dun_buf_deinit(&text);
 }
 
+static void log_listening(const struct app *a, uint64_t boot)
+{
+    static const char *const fields[][2] = {{"mqtt", "mqtt.listen"},
+                                            {"mqtt_tls", "mqtt.tls_listen"},
+                                            {"mqtt_proxy", "mqtt.proxy_protocol"}};
+    const struct config *c = &a->config;
+    struct dun_buf mqtt = {0};
+    for (size_t i = 0; i < DUN_COUNT(fields); i++) {
+        const char *addr = loop_listener_addr(a->loop, fields[i][1]);
+        if (addr != NULL) dun_buf_printf(&mqtt, " %s=%s", fields[i][0], addr);
+    }
+    dun_buf_byte(&mqtt, '\0');
+    dun_log(&a->log, DUN_LOG_INFO,
+            "listening name=%s client=%s gossip=%s replication=%s admin=%s boot=%llu version=%s "
+            "commit=%s workers=%u%s",
+            c->name, loop_client_addr(a->loop), link_addr(a->link, NODE_GOSSIP),
+            link_addr(a->link, NODE_REPLICATION), loop_admin_addr(a->loop),
+            (unsigned long long)boot, DUN_VERSION, DUN_GIT_COMMIT,
+            resources_workers(c, a->available), (const char *)mqtt.data);
+    dun_buf_deinit(&mqtt);
+}
+
 static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
 {
     const struct config *c = &a->config;
@@ -267,13 +314,7 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
                             .max_inflight = (uint32_t)c->max_inflight};
     config_voters_apply(c, &n);
     randombytes_buf(&n.prng_seed, sizeof n.prng_seed);
-    dun_log(&a->log, DUN_LOG_INFO,
-            "listening name=%s client=%s gossip=%s replication=%s admin=%s boot=%llu version=%s "
-            "commit=%s workers=%u",
-            c->name, loop_client_addr(a->loop), link_addr(a->link, NODE_GOSSIP),
-            link_addr(a->link, NODE_REPLICATION), loop_admin_addr(a->loop),
-            (unsigned long long)boot, DUN_VERSION, DUN_GIT_COMMIT,
-            resources_workers(c, a->available));
+    log_listening(a, boot);
     if (c->insecure)
         dun_log(
             &a->log, DUN_LOG_WARN,

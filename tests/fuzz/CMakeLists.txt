@@ -9,6 +9,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_finish.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_kafka.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_kafka_values.c
+    ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_mqtt.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_newest.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_trees.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_keys.c

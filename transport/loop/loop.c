@@ -142,13 +142,12 @@ static dun_err listen_all(struct loop *l, int fds[][LOOP_LISTENERS_MAX], char *w
     const struct loop_config *c = &l->config;
     for (uint32_t k = 0; k < c->listener_count; k++) {
         int of_workers[LOOP_WORKERS_MAX];
-        char addr[DUN_ADDR_MAX + 1];
-        dun_err e = listen_at(&c->listeners[k], c->workers, of_workers, addr, why, why_size);
+        dun_err e = listen_at(&c->listeners[k], c->workers, of_workers, l->listener_addrs[k], why,
+                              why_size);
         if (e != DUN_OK) {
             if (k > 0) close_all(c->workers, k, fds);
             return e;
         }
-        if (k == 0) memcpy(l->client_addr, addr, sizeof addr);
         for (uint32_t i = 0; i < c->workers; i++)
             fds[i][k] = of_workers[i];
     }
@@ -238,7 +237,16 @@ fail:
 
 const char *loop_client_addr(const struct loop *l)
 {
-    return l->client_addr;
+    return l->listener_addrs[0];
+}
+
+const char *loop_listener_addr(const struct loop *l, const char *key)
+{
+    for (uint32_t i = 0; i < l->config.listener_count; i++) {
+        const char *own = l->config.listeners[i].key;
+        if (own != NULL && strcmp(own, key) == 0) return l->listener_addrs[i];
+    }
+    return NULL;
 }
 
 const char *loop_admin_addr(const struct loop *l)

@@ -104,7 +104,8 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why,
 void loop_set_file_voters(struct loop *l, const struct node_config *node);
 /* The first listener's address as bound, with the real port. */
 const char *loop_client_addr(const struct loop *l);
-
+/* Likewise for the listener with this loop_listener.key; NULL: there is none. */
+const char *loop_listener_addr(const struct loop *l, const char *key);
 const char *loop_admin_addr(const struct loop *l); /* likewise; "none" */
 
 /* Starts all threads. @node: store, log, boot and group_count are filled in here; its strings

@@ -40,7 +40,7 @@ struct loop {
     atomic_ullong bad_keys, bad_tokens;
     struct page_log page_log;
     atomic_ullong bus_dropped; /* messages that the core could not pass on */
-    char client_addr[DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
+    char listener_addrs[LOOP_LISTENERS_MAX][DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
     uint64_t clients_max; /* of all workers */
     atomic_uint clients;  /* likewise; counted only for config.connection_limit */
     struct hub_bulk bulk[DUN_GROUPS_MAX];

@@ -44,8 +44,9 @@ struct stream_ops {
 };
 
 extern const struct stream_ops stream_tcp;
-extern const struct stream_ops stream_tls;  /* its carrier is a struct tls_server */
-extern const struct stream_ops stream_ktls; /* what an idle stream_tls may become */
+extern const struct stream_ops stream_tls;      /* its carrier is a struct tls_server */
+extern const struct stream_ops stream_tls_mqtt; /* the same, but ALPN agrees on MQTT */
+extern const struct stream_ops stream_ktls;     /* what an idle stream_tls may become */
 
 struct tls_keys;
 /* What a stream_tls becomes after its handshake, unless the kernel is to take it. Its reads need

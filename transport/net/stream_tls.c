@@ -51,7 +51,10 @@ static dun_err fail(struct stream *s)
 /* DUN_OK: it is complete. */
 static dun_err begin(struct stream *s)
 {
-    if (s->state == NULL) s->state = tls_server_accept(s->carrier, s->fd);
+    if (s->state == NULL) {
+        s->state = tls_server_accept(s->carrier, s->fd);
+        if (s->ops == &stream_tls_mqtt) tls_server_expect_mqtt(ssl_of(s));
+    }
     int e = SSL_do_handshake(ssl_of(s));
     if (e == 1) {
         s->begun = true;
@@ -185,3 +188,10 @@ const struct stream_ops stream_tls = {.read = tls_read,
                                       .congested = tls_congested,
                                       .rest = tls_rest,
                                       .close = tls_close};
+
+const struct stream_ops stream_tls_mqtt = {.read = tls_read,
+                                           .writev = tls_writev,
+                                           .shut = tls_shut,
+                                           .congested = tls_congested,
+                                           .rest = tls_rest,
+                                           .close = tls_close};

@@ -190,15 +190,31 @@ static int on_name(SSL *ssl, int *alert, void *arg)
     return SSL_TLSEXT_ERR_OK;
 }
 
+static int mqtt_slot; /* of a connection's ex_data, which is not NULL on a listener for MQTT */
+static pthread_once_t mqtt_slot_once = PTHREAD_ONCE_INIT;
+
+static void create_mqtt_slot(void)
+{
+    mqtt_slot = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
+    DUN_ASSERT(mqtt_slot > 0);
+}
+
+void tls_server_expect_mqtt(SSL *ssl)
+{
+    int ok = SSL_set_ex_data(ssl, mqtt_slot, &mqtt_slot);
+    DUN_ASSERT(ok == 1);
+}
+
 /* Browsers offer HTTP/2 first. A client that offers nothing else is refused (RFC 7301, 3.2). */
 static int on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_len,
                         const unsigned char *in, unsigned int in_len, void *arg)
 {
-    static const unsigned char ours[] = "\x08http/1.1\x08http/1.0";
+    const char *ours =
+        SSL_get_ex_data(ssl, mqtt_slot) != NULL ? "\x04mqtt" : "\x08http/1.1\x08http/1.0";
     unsigned char *chosen;
-    (void)ssl;
     (void)arg;
-    int e = SSL_select_next_proto(&chosen, out_len, ours, sizeof ours - 1, in, in_len);
+    int e = SSL_select_next_proto(&chosen, out_len, (const unsigned char *)ours,
+                                  (unsigned)strlen(ours), in, in_len);
     *out = chosen;
     return e == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
@@ -596,6 +612,7 @@ void tls_server_stats(struct tls_server *t, struct tls_stats *out)
 
 struct tls_server *tls_server_create(void)
 {
+    pthread_once(&mqtt_slot_once, create_mqtt_slot);
     struct tls_server *t = dun_calloc(1, sizeof *t);
     pthread_rwlock_init(&t->lock, NULL);
     pthread_mutex_init(&t->why_lock, NULL);

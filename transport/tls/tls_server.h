@@ -69,6 +69,8 @@ dun_err tls_server_hand_over(SSL *ssl, uint64_t *records) DUN_MUST_USE;
 
 /* A connection on @fd, which stays the caller's. It has not begun. */
 SSL *tls_server_accept(struct tls_server *t, int fd);
+/* Before the handshake: ALPN is to agree on MQTT, and not on HTTP. */
+void tls_server_expect_mqtt(SSL *ssl);
 void tls_server_end(SSL *ssl);
 /* Has the client shown a valid certificate of client_ca? After the handshake. */
 bool tls_server_certified(const SSL *ssl);

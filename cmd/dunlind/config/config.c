@@ -879,6 +879,7 @@ void config_set_dev(struct config *c)
     config_set(c, "client.insecure", "true", at);
     config_set(c, "client.listen", "127.0.0.1:8000", at);
     config_set(c, "admin.listen", "127.0.0.1:7948", at);
+    config_set(c, "mqtt.listen", "127.0.0.1:1883", at);
     struct hub_namespace *ns = config_namespace(c, "", at);
     for (size_t i = 0; i < DUN_COUNT(options); i++)
         config_set_option(c, ns, options[i][0], options[i][1], at);

@@ -99,6 +99,13 @@ struct config_backend {
     struct dun_buf static_lines; /* made of them by config_backend_check(), with a NUL */
 };
 
+struct config_mqtt {
+    char *namespace;            /* NULL: MQTT is off */
+    char *listen;               /* or CONFIG_NONE; see config_mqtt_listen() */
+    char *tls_listen, *proxied; /* NULL = none */
+    uint64_t session_expiry_max_ms;
+};
+
 struct config {
     char *name;
     struct config_list voters, join, origins, trusted;
@@ -156,6 +163,7 @@ struct config {
     uint64_t state_memory;      /* 0: a quarter of max_memory */
     struct config_kafka kafka;
     struct config_backend backend;
+    struct config_mqtt mqtt;
     /* Made by token_check(): */
     struct jwt_keyring token_keys;
     uint8_t keys[CONFIG_KEYS_MAX][CONFIG_KEY_BYTES];

@@ -7,6 +7,7 @@
 #include "base/name.h"
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_mqtt.h"
 #include "cmd/dunlind/config/config_newest.h"
 #include "cmd/dunlind/config/config_option.h"
 #include "cmd/dunlind/config/config_trees.h"
@@ -282,6 +283,7 @@ void config_finish(struct config *c)
     fill_networks(c);
     if (c->cluster_key != NULL) parse_cluster_key(c);
     (void)config_namespace(c, "", (struct config_source){0});
+    config_finish_mqtt(c);
     config_finish_trees(c);
     config_finish_kafka(c);
     config_finish_newest(c);

@@ -26,6 +26,7 @@ enum key_flag {
     KEY_SLOW = 2048,       /* a DURATION that may be "slow", which is HUB_CONFLATION_SLOW */
     KEY_PATH = 4096,       /* names files, as a KEY_FILE does, but these hold no secret */
     KEY_TREE = 1 << 17,    /* an option in struct config_tree */
+    KEY_MQTT = 1 << 18,    /* a key that needs mqtt.namespace */
     KEY_HISTORY = 1 << 16, /* an option that a reload applies, unless the namespace is Kafka's */
     KEY_HEADERS = 1 << 14, /* a MAP of HTTP headers: names have any case, and values any length */
 };

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/sock.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_mqtt.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -15,7 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { LISTENERS = CONFIG_LISTEN_MAX + 4 };
+enum { LISTENERS = CONFIG_LISTEN_MAX + 7 };
 
 struct listener {
     const char *key, *text;
@@ -46,6 +47,9 @@ static uint32_t listeners_of(const struct config *c, struct listener out[LISTENE
     } others[] = {{"client.proxy_protocol", c->client_proxied},
                   {"gossip.listen", c->gossip_listen},
                   {"replication.listen", c->replication_listen},
+                  {"mqtt.listen", config_mqtt_listen(c)},
+                  {"mqtt.tls_listen", c->mqtt.tls_listen},
+                  {"mqtt.proxy_protocol", c->mqtt.proxied},
                   {"admin.listen", c->admin_listen}};
     uint32_t count = 0, clients = c->client_listen.count;
     for (uint32_t i = 0; i < clients + DUN_COUNT(others); i++) {
@@ -139,7 +143,8 @@ void listen_check(struct config *c)
 {
     struct listener all[LISTENERS];
     char **others[] = {&c->client_proxied, &c->gossip_listen, &c->replication_listen,
-                       &c->admin_listen};
+                       &c->admin_listen,   &c->mqtt.listen,   &c->mqtt.tls_listen,
+                       &c->mqtt.proxied};
     uint32_t count = listeners_of(c, all);
     for (uint32_t i = 0; i < c->client_listen.count; i++)
         yield_v6(&c->client_listen.at[i], all, count);

@@ -1,4 +1,4 @@
-/* cmd/dunlind/config/config_listen.h: compares the three listening addresses with each other and with the
+/* cmd/dunlind/config/config_listen.h: compares the listening addresses with each other and with the
  * addresses of this host.
  * Why before the start: the start opens one after the other, and reports only the first failure. */
 #ifndef DUN_CMD_DUNLIND_CONFIG_LISTEN_H

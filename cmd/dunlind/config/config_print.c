@@ -2,7 +2,7 @@
  * secrets.
  * Why every key, even at its default: one place shows which value a peer uses, and what set it.
  * Only the options for Kafka are left out where a namespace has no topic, as they are refused
- * there.
+ * there. Without mqtt.namespace, the other keys for MQTT are comments for the same reason.
  */
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_keys.h"
@@ -157,7 +157,8 @@ static void print_key(const struct config *c, struct dun_buf *out, uint32_t i, c
         dun_buf_printf(out, "# %s: from the file below", name);
     else if (at == &c->voters && c->voters_wanted != 0)
         dun_buf_printf(out, "%s: %u", name, c->voters_wanted);
-    else if (at == &c->voters && c->voters.count == 0)
+    else if ((at == &c->voters && c->voters.count == 0) ||
+             ((k->flags & KEY_MQTT) != 0 && c->mqtt.namespace == NULL))
         dun_buf_printf(out, "# %s: not set", name);
     else
         print_named(out, k, name, at, false);

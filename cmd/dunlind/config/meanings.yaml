@@ -105,7 +105,9 @@
   meaning: >-
     When a publish is flushed to disk: before it is acknowledged (`always`), or afterwards (`background`).
 - key: store.max_message_size
-  meaning: The [largest message](limits.md#large-messages) that may be published or read from Kafka, at most `1MiB`.
+  meaning: >-
+    The [largest message](limits.md#large-messages) that may be published or read from Kafka, at most `1MiB`. With
+    `mqtt.namespace`, the default is `1MiB`.
 - key: edge.required
   meaning: >-
     If `true`, the cluster reports [an outage](../run/operations.md#dead-edges) when no edge is available. Set it on the
@@ -354,6 +356,36 @@
     How long a client stays connected past its connection's expiry time while requests to `backend.refresh_url` fail.
 
 - |
+  ## MQTT
+
+  MQTT is off, and opens no port, until you set `mqtt.namespace`. The other keys here need that one.
+
+  ```yaml
+  mqtt:
+    namespace: "@mqtt"
+  namespaces:
+    - name: "@mqtt"
+  ```
+- key: mqtt.namespace
+  meaning: >-
+    The [tree](../build/last-values.md#trees) that holds the topics. With `"@mqtt"`, the topic `a/b` is the channel
+    `@mqtt:a/b`. The tree must be in `namespaces`, without `conflation`, `subscribe_proxy_enabled` and
+    `publish_proxy_enabled`.
+- key: mqtt.listen
+  default: '`:1883`, or `127.0.0.1:1883` with `--dev`'
+  meaning: The address for MQTT without TLS, or `none`. WebSocket clients use the path `/mqtt` on the client port.
+- key: mqtt.tls_listen
+  meaning: The address for MQTT over TLS, usually `:8883`. It uses the certificates of `client.tls.cert`.
+- key: mqtt.proxy_protocol
+  meaning: >-
+    An additional address for MQTT through trusted load balancers that use the [PROXY
+    protocol](../../deploy/README.md#the-proxy-protocol). If `mqtt.tls_listen` is set, it accepts only TLS.
+- key: mqtt.session_expiry_max
+  default: '`7d`'
+  meaning: >-
+    The longest time for which a session outlives its connection. A persistent session of MQTT 3.1.1 lasts this long.
+
+- |
   ## Namespaces
 
   A channel's name [selects its namespace](../start/concepts.md#channels). Using a channel whose namespace is not configured gives
@@ -470,7 +502,7 @@
     If `true`, your backend gets an [event](../build/auth.md#events) when a channel gains its first subscriber or loses
     its last.
 - option: new_channels_per_minute
-  default_means: 20,000
+  default_means: 20,000, or 1,000,000 in the namespace of MQTT
   meaning: >-
     How many channels the clients of one peer may create in this namespace per minute, in total. Beyond that, a publish
     to a new channel gets error 106. If a few users took most of them, the others get [a

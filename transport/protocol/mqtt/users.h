@@ -4,8 +4,20 @@
 #define DUN_TRANSPORT_PROTOCOL_MQTT_USERS_H
 
 #include "base/slice.h"
+#include "transport/codec/password_hash.h"
 
+/* Except in mqtt_users_add(), NULL is a table without users. */
 struct mqtt_users;
+
+struct mqtt_users *mqtt_users_create(void); /* with one reference */
+/* Copies its arguments. Returns false if @name is empty, or is in the table already. */
+bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
+                    const struct password_hash *password, struct dun_slice acl);
+const struct mqtt_users *mqtt_users_ref(const struct mqtt_users *users);
+void mqtt_users_unref(const struct mqtt_users *users);
+
+size_t mqtt_users_count(const struct mqtt_users *users);
+bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
 
 enum mqtt_user_verdict { MQTT_USER_UNKNOWN, MQTT_USER_WRONG_PASSWORD, MQTT_USER_GRANTED };
 

@@ -1,0 +1,93 @@
+/* cmd/dunlind/config/config_mqtt.c: see the header. */
+#include "cmd/dunlind/config/config_mqtt.h"
+
+#include "cmd/dunlind/config/config_option.h"
+
+/* Retained messages of home automation exceed the usual size, and a fleet that connects creates a
+ * pattern and several topics for each device. */
+enum { MESSAGE_SIZE_DEFAULT = 1 << 20, NEW_CHANNELS_DEFAULT = 1000000 };
+
+_Static_assert((int)MESSAGE_SIZE_DEFAULT <= (int)DUN_PAYLOAD_MAX, "the default is in range");
+
+bool config_is_mqtt_namespace(const struct config *c, const struct hub_namespace *ns)
+{
+    return c->mqtt.namespace != NULL && strcmp(c->mqtt.namespace, ns->store.name) == 0;
+}
+
+const char *config_mqtt_listen(const struct config *c)
+{
+    bool listens = c->mqtt.namespace != NULL && strcmp(c->mqtt.listen, CONFIG_NONE) != 0;
+    return listens ? c->mqtt.listen : NULL;
+}
+
+static void refuse_idle_keys(struct config *c)
+{
+    for (uint32_t i = 0; i < config_keys.count; i++) {
+        const struct key *k = &config_keys.at[i];
+        const struct config_source *at = &c->sources[i];
+        if ((k->flags & KEY_MQTT) == 0 || at->from.len == 0 || dun_slice_is(at->from, "--dev"))
+            continue;
+        config_fault(c, at,
+                     "%s: MQTT is off; set mqtt.namespace to a tree such as \"@mqtt\", or remove "
+                     "this",
+                     k->name);
+    }
+}
+
+static void refuse_options(struct config *c, uint32_t n)
+{
+    const struct hub_namespace *ns = &c->namespaces[n];
+    const char *proxied = "is that of MQTT, whose rights come from the login; remove this, and let "
+                          "backend.connect_url return an acl";
+    if (ns->conflation_ms != 0)
+        option_refuse(c, n, "conflation",
+                      "is that of MQTT, which may not skip messages; remove this");
+    if (ns->subscribe_proxy_enabled) option_refuse(c, n, "subscribe_proxy_enabled", proxied);
+    if (ns->publish_proxy_enabled) option_refuse(c, n, "publish_proxy_enabled", proxied);
+}
+
+static void finish_namespace(struct config *c, const struct config_source *at)
+{
+    const char *name = c->mqtt.namespace;
+    uint32_t n = config_namespace_place(c, name);
+    if (name[0] != '@') {
+        config_fault(c, at,
+                     "mqtt.namespace: \"%s\" is no tree; write a name that begins with '@', such "
+                     "as \"@mqtt\", here and in namespaces",
+                     name);
+    } else if (n == c->namespace_count) {
+        config_fault(c, at,
+                     "mqtt.namespace: there is no namespace \"%s\"; write namespaces: [{name: "
+                     "\"%s\"}]",
+                     name, name);
+    } else {
+        refuse_options(c, n);
+        if (c->namespaces[n].new_channels == 0)
+            c->namespaces[n].new_channels = NEW_CHANNELS_DEFAULT;
+    }
+}
+
+void config_finish_mqtt(struct config *c)
+{
+    const struct config_source *at = config_source_of(c, "mqtt.namespace");
+    if (at->refused) return;
+    if (c->mqtt.namespace == NULL) {
+        refuse_idle_keys(c);
+        return;
+    }
+    finish_namespace(c, at);
+    if (config_source_of(c, "store.max_message_size")->from.len == 0)
+        c->max_message_size = MESSAGE_SIZE_DEFAULT;
+    if (c->mqtt.tls_listen != NULL && c->tls_certs.count == 0 &&
+        !config_source_of(c, "client.tls.cert")->refused)
+        config_fault(c, config_source_of(c, "mqtt.tls_listen"),
+                     "mqtt.tls_listen: there is no certificate; set client.tls.cert and "
+                     "client.tls.key");
+}
+
+struct mqtt_options config_mqtt(const struct config *c)
+{
+    return (struct mqtt_options){.namespace = c->mqtt.namespace,
+                                 .session_expiry_max_s =
+                                     (uint32_t)((c->mqtt.session_expiry_max_ms + 999) / 1000)};
+}

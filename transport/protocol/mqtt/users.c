@@ -1,0 +1,123 @@
+/* transport/protocol/mqtt/users.c: see the header. */
+#include "transport/protocol/mqtt/users.h"
+
+#include "base/alloc.h"
+#include "base/map.h"
+
+#include <sodium.h>
+#include <stdatomic.h>
+
+struct user {
+    struct dun_map_node node;
+    struct password_hash password;
+    size_t name_len, acl_len;
+    uint8_t text[]; /* the name, and then the ACL */
+};
+
+struct mqtt_users {
+    atomic_uint refs;
+    struct dun_map by_name;
+};
+
+/* The key need not be secret, because only the operator chooses the names in a table. */
+static uint64_t hash_name(struct dun_slice name)
+{
+    static const uint8_t key[crypto_shorthash_KEYBYTES];
+    uint64_t hash;
+    _Static_assert(sizeof hash == crypto_shorthash_BYTES, "it is filled");
+    crypto_shorthash((uint8_t *)&hash, name.data, name.len, key);
+    return hash;
+}
+
+static struct dun_slice name_of(const struct user *u)
+{
+    return dun_slice(u->text, u->name_len);
+}
+
+static struct dun_slice acl_of(const struct user *u)
+{
+    return dun_slice(u->text + u->name_len, u->acl_len);
+}
+
+static bool has_name(const struct dun_map_node *node, const void *name)
+{
+    _Static_assert(offsetof(struct user, node) == 0, "a node is its user");
+    return dun_slice_eq(name_of((const struct user *)node), *(const struct dun_slice *)name);
+}
+
+static const struct user *find_user(const struct mqtt_users *users, struct dun_slice name)
+{
+    if (users == NULL || name.len == 0) return NULL;
+    return (const struct user *)dun_map_find(&users->by_name, hash_name(name), has_name, &name);
+}
+
+struct mqtt_users *mqtt_users_create(void)
+{
+    struct mqtt_users *users = dun_calloc(1, sizeof *users);
+    atomic_init(&users->refs, 1);
+    return users;
+}
+
+bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
+                    const struct password_hash *password, struct dun_slice acl)
+{
+    if (name.len == 0 || find_user(users, name) != NULL) return false;
+    struct user *u = dun_malloc(sizeof *u + name.len + acl.len);
+    *u = (struct user){.password = *password, .name_len = name.len, .acl_len = acl.len};
+    memcpy(u->text, name.data, name.len);
+    if (acl.len != 0) memcpy(u->text + name.len, acl.data, acl.len);
+    dun_map_insert(&users->by_name, &u->node, hash_name(name));
+    return true;
+}
+
+/* Those who share a table may change nothing but its count of references. */
+static struct mqtt_users *writable(const struct mqtt_users *users)
+{
+    return (struct mqtt_users *)(uintptr_t)users;
+}
+
+const struct mqtt_users *mqtt_users_ref(const struct mqtt_users *users)
+{
+    if (users != NULL) atomic_fetch_add(&writable(users)->refs, 1);
+    return users;
+}
+
+void mqtt_users_unref(const struct mqtt_users *users)
+{
+    struct mqtt_users *mine = writable(users);
+    if (mine == NULL || atomic_fetch_sub(&mine->refs, 1) != 1) return;
+    DUN_MAP_EACH (u, &mine->by_name, struct user, node) {
+        sodium_memzero(&u->password, sizeof u->password);
+        dun_free(u);
+    }
+    dun_map_deinit(&mine->by_name);
+    dun_free(mine);
+}
+
+size_t mqtt_users_count(const struct mqtt_users *users)
+{
+    return users == NULL ? 0 : users->by_name.count;
+}
+
+bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b)
+{
+    if (mqtt_users_count(a) != mqtt_users_count(b)) return false;
+    if (a == NULL) return true;
+    DUN_MAP_EACH (u, &a->by_name, struct user, node) {
+        const struct user *other = find_user(b, name_of(u));
+        if (other == NULL || !dun_slice_eq(acl_of(u), acl_of(other)) ||
+            memcmp(&u->password, &other->password, sizeof u->password) != 0)
+            return false;
+    }
+    return true;
+}
+
+enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,
+                                        struct dun_slice password, struct dun_slice *acl)
+{
+    const struct user *u = find_user(users, name);
+    if (u == NULL) return MQTT_USER_UNKNOWN;
+    if (!password_hash_matches(&u->password, password)) return MQTT_USER_WRONG_PASSWORD;
+    *acl = acl_of(u);
+    return MQTT_USER_GRANTED;
+}
