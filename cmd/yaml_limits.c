@@ -13,6 +13,7 @@ enum {
 };
 
 struct tally {
+    bool any_keys;
     long depth;
     size_t keys, anchors, lookups, tag_bytes;
 };
@@ -34,16 +35,17 @@ static void count_token(struct tally *t, const yaml_token_t *token)
 static const char *find_excess(const struct tally *t)
 {
     if (t->depth > DEPTH_MAX) return "this is nested more than 64 deep; is a bracket not closed?";
-    if (t->keys > KEYS_MAX) return "there are over 10,000 keys; is it the right file?";
+    if (t->keys > KEYS_MAX && !t->any_keys)
+        return "there are over 10,000 keys; is it the right file?";
     if (t->lookups > LOOKUPS_MAX) return "there are too many anchors and aliases; write fewer";
     return t->tag_bytes > TAG_BYTES_MAX ? "the %TAG directives are over 1 KiB; remove them" : NULL;
 }
 
-const char *yaml_limits_check(struct dun_slice text, size_t *line)
+static const char *check_text(struct dun_slice text, bool any_keys, size_t *line)
 {
     yaml_parser_t parser;
     yaml_token_t token;
-    struct tally tally = {0};
+    struct tally tally = {.any_keys = any_keys};
     const char *why = NULL;
     if (text.len == 0) return NULL;
     if (!yaml_parser_initialize(&parser)) DUN_UNREACHABLE();
@@ -58,4 +60,14 @@ const char *yaml_limits_check(struct dun_slice text, size_t *line)
     }
     yaml_parser_delete(&parser);
     return why;
+}
+
+const char *yaml_limits_check(struct dun_slice text, size_t *line)
+{
+    return check_text(text, false, line);
+}
+
+const char *yaml_limits_check_table(struct dun_slice text, size_t *line)
+{
+    return check_text(text, true, line);
 }

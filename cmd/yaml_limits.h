@@ -9,5 +9,7 @@
 /* Returns NULL, or which limit @text exceeds in the line *line (from 0). It stops without a word at
  * an error of syntax, which loading reports. */
 const char *yaml_limits_check(struct dun_slice text, size_t *line);
+/* The same with any number of keys, for a reader that has an index of them. */
+const char *yaml_limits_check_table(struct dun_slice text, size_t *line);
 
 #endif

@@ -93,6 +93,7 @@ file(GLOB config_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cmd/dunlind/confi
 add_library(dun_test_config STATIC ${config_sources})
 target_link_libraries(dun_test_config dun_loop dun_client $<TARGET_NAME_IF_EXISTS:dun_kafka> dun_args)
 target_link_libraries(unit_cmd_test_config_kafka dun_test_config)
+target_link_libraries(unit_cmd_test_config_mqtt dun_test_config)
 target_link_libraries(unit_cmd_test_config_newest dun_test_config)
 target_link_libraries(unit_cmd_test_config_trees dun_test_config)
 target_sources(unit_cmd_test_renewal PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlind/renewal.c)

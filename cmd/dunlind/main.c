@@ -32,6 +32,7 @@
 #include "transport/link/link_host.h"
 #include "transport/loop/loop.h"
 #include "transport/protocol/mqtt/mqtt.h"
+#include "transport/protocol/mqtt/users.h"
 #include "transport/protocol/route.h"
 
 #include <signal.h>
@@ -242,7 +243,7 @@ static bool has_no_secrets(const struct config *c)
 {
     return !c->insecure && c->token_keys.count == 0 && c->jwks_url == NULL && c->api_key == NULL &&
            c->api_keys.count == 0 && !c->anonymous_without_token &&
-           c->backend.urls[BACKEND_CONNECT] == NULL;
+           c->backend.urls[BACKEND_CONNECT] == NULL && mqtt_users_count(c->mqtt.users.table) == 0;
 }
 
 static void warn_about_access(const struct app *a, const struct config *c)

@@ -180,6 +180,7 @@ int options_read_config(struct config *c, const struct command_line *cl)
     if (c->log_format != 0 && !c->reloading && !cl->check && !cl->print)
         dun_log_set_encoder(log_json_encode);
     config_read_secrets(c);
+    config_read_users(c, environ);
     config_check(c);
     return -1;
 }

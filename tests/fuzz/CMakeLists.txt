@@ -12,6 +12,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_mqtt.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_newest.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_trees.c
+    ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_users.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_keys.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_print.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_voters.c

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/protocol/mqtt/users.h"
 
 #include <sodium.h>
 
@@ -15,6 +16,7 @@ static void copy_secrets(struct hub_options *to, const struct hub_options *from)
         const struct hub_scoped_key *k = &from->scoped_keys[i];
         to->scoped_keys[i] = (struct hub_scoped_key){dun_strdup(k->secret), k->scopes};
     }
+    to->mqtt.users = mqtt_users_ref(from->mqtt.users);
     to->token_key_count = from->token_key_count;
     for (uint32_t i = 0; i < from->token_key_count; i++)
         to->token_keys[i] = jwt_key_copy(&from->token_keys[i]);
@@ -92,6 +94,7 @@ void settings_unref(struct loop_settings *s)
         wipe(o->scoped_keys[i].secret, strlen(o->scoped_keys[i].secret));
     for (uint32_t i = 0; i < o->token_key_count; i++)
         jwt_key_free(&o->token_keys[i]);
+    mqtt_users_unref(o->mqtt.users);
     for (uint32_t i = 0; i < o->origin_count; i++)
         dun_free((char *)(uintptr_t)o->origins[i]);
     for (uint32_t i = 0; i < o->namespace_count; i++) {

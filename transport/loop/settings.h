@@ -1,5 +1,5 @@
 /* transport/loop/settings.h: what the configuration may change while the peer runs: secrets,
- * origins, and namespaces.
+ * the users of MQTT, origins, and namespaces.
  * Why copies: workers read these all the time and take no lock. So a set never changes; a new one
  * reaches each worker through its inbox, and is freed when the last of them has the next. */
 #ifndef DUN_TRANSPORT_LOOP_SETTINGS_H

@@ -9,6 +9,7 @@
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_template.h"
+#include "cmd/dunlind/config/config_users.h"
 #include "cmd/spelling.h"
 #include "cmd/units.h"
 
@@ -23,8 +24,10 @@
 /* Is @name one that the MAP @k can hold, with the name of @k before it? */
 static bool is_in_map(const struct key *k, const char *name)
 {
+    if (k->kind != MAP && k->kind != USERS) return false;
     size_t n = strlen(k->name);
-    if (k->kind != MAP || strncmp(name, k->name, n) != 0 || name[n] != '.') return false;
+    if (strncmp(name, k->name, n) != 0 || name[n] != '.') return false;
+    if (k->kind == USERS) return true; /* config_users.c checks the rest */
     const char *own = name + n + 1;
     size_t len = strlen(own);
     static const char letters[] =
@@ -104,6 +107,7 @@ bool config_is_path(const char *key)
 {
     const struct key *k = find_key(key);
     if (k == NULL) return false;
+    if (k->kind == USERS) return config_users_is_path(key);
     if (k->kind != MAP) return (k->flags & (KEY_FILE | KEY_PATH)) != 0;
     const char *last = strrchr(key, '.');
     if (config_is_kafka(k) && (strcmp(last, ".location") == 0 || strcmp(last, ".keytab") == 0))
@@ -300,6 +304,7 @@ static dun_err set_items(const struct setting *s, struct config_list *l, char *c
 {
     const struct key *k = s->key;
     dun_err e = DUN_OK;
+    if (k->kind == USERS) return config_users_set_list(s->c, s->name, items, count, s->at);
     if (count < k->min || count > k->max) {
         config_fault(s->c, s->at, "%s: %u entries; write %llu to %llu", k->name, count,
                      (unsigned long long)k->min, (unsigned long long)k->max);
@@ -566,6 +571,9 @@ static dun_err parse_value(const struct setting *s, void *at, const char *value,
     case ADDRESS: return set_address(s, at, value);
     case LIST: return set_csv(s, at, value);
     case MAP: return set_pair(s, at, value);
+    case USERS:
+        return config_users_is_list(s->name) ? set_csv(s, NULL, value)
+                                             : config_users_set(s->c, s->name, value, s->at);
     case WORD: return set_word(s, at, value);
     case BOOL:
         return config_parse_bool(value, at) == DUN_OK
@@ -728,7 +736,7 @@ void config_set_list(struct config *c, struct hub_namespace *ns, const char *key
                      struct config_source at)
 {
     const struct key *k = ns == NULL ? find_key(key) : find_option(key);
-    DUN_ASSERT(k != NULL && k->kind == LIST);
+    DUN_ASSERT(k != NULL && (k->kind == LIST || k->kind == USERS));
     const struct setting s = {c, k, key, &at};
     void *list = ns == NULL ? (char *)c + k->offset : option_at(c, ns, k);
     struct config_source *source =
@@ -794,7 +802,10 @@ static bool key_of_variable(const char *name, char key[2 * CONFIG_VARIABLE_MAX])
     for (size_t i = 0; i < config_keys.count; i++) {
         size_t n = strlen(config_variable_of(config_keys.at[i].name, variable));
         if (strncmp(variable, name, n) != 0) continue;
-        if (name[n] != '\0' && (config_keys.at[i].kind != MAP || name[n] != '_')) continue;
+        /* DUNLIN_MQTT_USERS_FILE is a key of its own. */
+        bool has_names = config_keys.at[i].kind == MAP ||
+                         (config_keys.at[i].kind == USERS && strcmp(name + n, "_FILE") != 0);
+        if (name[n] != '\0' && (!has_names || name[n] != '_')) continue;
         int end = snprintf(key, 2 * CONFIG_VARIABLE_MAX, "%s%s", config_keys.at[i].name, name + n);
         for (char *p = key + n; p < key + end; p++)
             *p = *p == '_' ? '.' : *p >= 'A' && *p <= 'Z' ? (char)(*p + 32) : *p;
@@ -840,6 +851,7 @@ void config_free_value(const struct key *k, void *at)
     if (k->kind == TEXT || k->kind == ADDRESS) dun_free(*(char **)at);
     if (k->kind == LIST) clear_list(at);
     if (k->kind == MAP) clear_map(at);
+    if (k->kind == USERS) config_users_deinit(at);
 }
 
 void config_unset(struct config *c, uint32_t index)

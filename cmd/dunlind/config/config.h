@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "transport/codec/jwt_keyring.h"
 #include "transport/hub/access/namespace.h"
 #include "transport/hub/hub.h"
@@ -99,11 +100,20 @@ struct config_backend {
     struct dun_buf static_lines; /* made of them by config_backend_check(), with a NUL */
 };
 
+/* See config_users.h. */
+struct config_users {
+    struct dun_map drafts; /* by name */
+    struct user_draft *first, *last;
+    const struct mqtt_users *table; /* one reference; NULL: there are no users */
+};
+
 struct config_mqtt {
     char *namespace;            /* NULL: MQTT is off */
     char *listen;               /* or CONFIG_NONE; see config_mqtt_listen() */
     char *tls_listen, *proxied; /* NULL = none */
     uint64_t session_expiry_max_ms;
+    struct config_users users;
+    char *users_file, *password_file; /* NULL = none */
 };
 
 struct config {
@@ -227,6 +237,9 @@ const char *config_option_like(const char *name);
 
 /* Reads a YAML file; its values replace earlier ones. ${NAME} is looked up in @environ_. */
 void config_read_file(struct config *c, const char *path, char *const *environ_);
+/* Reads @text, which is the file @path, as the value of mqtt.users. */
+void config_read_users_text(struct config *c, const char *path, const char *text,
+                            char *const *environ_);
 /* Reads the DUNLIN_... variables of @environ_. */
 void config_read_environment(struct config *c, char *const *environ_);
 /* What --dev means. */

@@ -8,12 +8,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A WORD is one of several; its value is a uint32_t, the word's place among them. */
-enum kind { TEXT, ADDRESS, LIST, MAP, BOOL, LEVEL, WORD, DURATION, SIZE, COUNT };
+/* A WORD is one of several; its value is a uint32_t, the word's place among them. The value of
+ * USERS is a struct config_users. */
+enum kind { TEXT, ADDRESS, LIST, MAP, USERS, BOOL, LEVEL, WORD, DURATION, SIZE, COUNT };
 
 enum key_flag {
     KEY_LIVE = 1,   /* a reload applies it; all other keys need a restart */
-    KEY_SECRET = 2, /* never printed; unless it is a MAP, the next row is its KEY_FILE */
+    KEY_SECRET = 2, /* never printed; after a TEXT, the next row is its KEY_FILE */
     KEY_FILE = 4,   /* names the file that holds the secret of the row before */
     KEY_LINES = 8,  /* key material with a parser of its own, which may have several lines */
     KEY_KAFKA = 16, /* refused by a build without Kafka; as an option it is in struct config_feed */
@@ -26,7 +27,7 @@ enum key_flag {
     KEY_SLOW = 2048,       /* a DURATION that may be "slow", which is HUB_CONFLATION_SLOW */
     KEY_PATH = 4096,       /* names files, as a KEY_FILE does, but these hold no secret */
     KEY_TREE = 1 << 17,    /* an option in struct config_tree */
-    KEY_MQTT = 1 << 18,    /* a key that needs mqtt.namespace */
+    KEY_MQTT = 1 << 18,    /* needs mqtt.namespace; KEY_LIVE holds only while that stays the same */
     KEY_HISTORY = 1 << 16, /* an option that a reload applies, unless the namespace is Kafka's */
     KEY_HEADERS = 1 << 14, /* a MAP of HTTP headers: names have any case, and values any length */
 };

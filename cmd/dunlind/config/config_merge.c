@@ -3,8 +3,15 @@
 
 #include "base/alloc.h"
 #include "cmd/dunlind/config/config_token.h"
+#include "transport/protocol/mqtt/users.h"
 
 #include <string.h>
+
+static bool same_mqtt_namespace(const struct config *a, const struct config *b)
+{
+    const char *x = a->mqtt.namespace, *y = b->mqtt.namespace;
+    return x != NULL && y != NULL && strcmp(x, y) == 0;
+}
 
 bool config_merge_applies(const struct key *k, const struct config *used, const struct config *next)
 {
@@ -13,6 +20,8 @@ bool config_merge_applies(const struct key *k, const struct config *used, const 
         return false;
     if ((k->flags & KEY_CLUSTER) != 0 && (used->key_count == 0) != (next->key_count == 0))
         return false;
+    /* The ACLs of the users have the name of the namespace in them. */
+    if ((k->flags & KEY_MQTT) != 0 && !same_mqtt_namespace(used, next)) return false;
     return (k->flags & KEY_LIVE) != 0;
 }
 
@@ -48,6 +57,9 @@ static void copy_value(const struct key *k, void *to, const void *from, bool nar
         copy_list(to, from);
     else if (k->kind == MAP)
         copy_map(to, from);
+    else if (k->kind == USERS)
+        ((struct config_users *)to)->table =
+            mqtt_users_ref(((const struct config_users *)from)->table);
     else
         memcpy(to, from, config_size_of(k, narrow));
 }
@@ -144,7 +156,7 @@ static bool admits_no_client(const struct config *c)
 {
     return !c->insecure && c->token_keys.count == 0 && c->jwks_url == NULL &&
            c->jwks_file == NULL && !c->anonymous_without_token &&
-           c->backend.urls[BACKEND_CONNECT] == NULL;
+           c->backend.urls[BACKEND_CONNECT] == NULL && mqtt_users_count(c->mqtt.users.table) == 0;
 }
 
 void config_merge_check(const struct config *used, const struct config *next, struct config *merged)

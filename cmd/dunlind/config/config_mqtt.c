@@ -88,6 +88,7 @@ void config_finish_mqtt(struct config *c)
 struct mqtt_options config_mqtt(const struct config *c)
 {
     return (struct mqtt_options){.namespace = c->mqtt.namespace,
+                                 .users = c->mqtt.users.table,
                                  .session_expiry_max_s =
                                      (uint32_t)((c->mqtt.session_expiry_max_ms + 999) / 1000)};
 }

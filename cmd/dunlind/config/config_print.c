@@ -73,7 +73,8 @@ static void print_value(struct dun_buf *out, const struct key *k, const void *at
             print_list(out, at);
         return;
     case WORD: dun_buf_slice(out, config_word(k->zero_word, *(const uint32_t *)at)); return;
-    case MAP: break; /* on lines of its own */
+    case MAP:          /* on lines of its own */
+    case USERS: break; /* never shown */
     case BOOL: dun_buf_str(out, *(const bool *)at ? "true" : "false"); return;
     case LEVEL: dun_buf_str(out, dun_log_level_name(*(const enum dun_log_level *)at)); return;
     case DURATION:
@@ -137,7 +138,7 @@ static void print_named(struct dun_buf *out, const struct key *k, const char *na
 
 static bool is_from_file(const struct config *c, const struct key *k)
 {
-    return (k->flags & KEY_SECRET) != 0 && k[1].kind == TEXT &&
+    return k->kind == TEXT && (k->flags & KEY_SECRET) != 0 && k[1].kind == TEXT &&
            *(char *const *)((const char *)c + k[1].offset) != NULL;
 }
 
@@ -158,6 +159,7 @@ static void print_key(const struct config *c, struct dun_buf *out, uint32_t i, c
     else if (at == &c->voters && c->voters_wanted != 0)
         dun_buf_printf(out, "%s: %u", name, c->voters_wanted);
     else if ((at == &c->voters && c->voters.count == 0) ||
+             (k->kind == USERS && c->sources[i].from.len == 0) ||
              ((k->flags & KEY_MQTT) != 0 && c->mqtt.namespace == NULL))
         dun_buf_printf(out, "# %s: not set", name);
     else

@@ -41,7 +41,8 @@ void config_renew_list(const struct config *c, struct renew_files *out)
         const void *value = (const char *)c + k->offset;
         const struct config_map *map = value;
         const struct config_list *list = value;
-        if ((k->flags & KEY_LIVE) == 0) continue;
+        /* Only a reload builds the table of users, which several sources add to. */
+        if ((k->flags & KEY_LIVE) == 0 || (k->flags & KEY_MQTT) != 0) continue;
         for (uint32_t i = 0; k->kind == MAP && i < map->count; i++)
             add_file(out, k, map->at[i].file);
         if ((k->flags & (KEY_FILE | KEY_PATH)) == 0) continue;

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_users.h"
 #include "cmd/secret_text.h"
 
 #include <errno.h>
@@ -14,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { KEY_NAME_MAX = 2 * CONFIG_VARIABLE_MAX };
+enum { KEY_NAME_MAX = 2 * CONFIG_VARIABLE_MAX, USERS_FILE_MAX = 64 << 20 };
 
 struct secret_file {
     const char *key; /* the setting that names the file, such as "api.key_file" */
@@ -304,10 +305,73 @@ void config_read_secrets(struct config *c)
         const struct key *k = &config_keys.at[i];
         if (k->kind == MAP)
             resolve_map(c, k);
-        else if ((k->flags & KEY_SECRET) != 0)
+        else if (k->kind == TEXT && (k->flags & KEY_SECRET) != 0)
             resolve_key(c, i);
         check_direct_secrets(c, k);
     }
+}
+
+/* ---- the users of MQTT ---- */
+
+static char *read_password(struct config *c, const char *key, const char *path,
+                           const struct config_source *at)
+{
+    const struct secret_file f = {key, path, at, false, "name the file that holds the password"};
+    char *text = dun_calloc(1, CONFIG_SECRET_MAX + 1);
+    const char *secret = read_secret(c, &f, text);
+    char *password = secret == NULL ? NULL : dun_strdup(secret);
+    sodium_memzero(text, CONFIG_SECRET_MAX + 1);
+    dun_free(text);
+    return password;
+}
+
+/* Reads the file that @key names into @text. Returns the start of its content, which ends with a NUL,
+ * or NULL if there is no such file or after it has added a fault. */
+static char *read_users_file(struct config *c, const char *key, const char *path,
+                             struct dun_buf *text)
+{
+    const struct secret_file f = {key, path, config_source_of(c, key), true,
+                                  "name the file that lists the users"};
+    int fd = path == NULL ? -1 : open_secret(c, &f);
+    if (fd < 0) return NULL;
+    ssize_t n = 1;
+    while (n > 0 && text->len <= USERS_FILE_MAX) {
+        dun_buf_reserve(text, CONFIG_SECRET_MAX);
+        n = read_up_to(fd, (char *)text->data + text->len, CONFIG_SECRET_MAX);
+        if (n > 0) text->len += (size_t)n;
+    }
+    if (n < 0) read_fault(c, &f, errno);
+    close(fd);
+    if (n < 0) return NULL;
+    if (text->len > USERS_FILE_MAX) {
+        file_fault(c, &f, "is larger than 64 MiB; is it the right file?");
+        return NULL;
+    }
+    if (memchr(text->data, '\0', text->len) != NULL) {
+        file_fault(c, &f, "is binary or UTF-16; save it as UTF-8 text");
+        return NULL;
+    }
+    warn_if_public(c, key, path, f.at);
+    dun_buf_byte(text, '\0');
+    return secret_text_trim((char *)text->data);
+}
+
+static void wipe_text(struct dun_buf *text)
+{
+    if (text->len != 0) sodium_memzero(text->data, text->len);
+    dun_buf_deinit(text);
+}
+
+void config_read_users(struct config *c, char *const *environ_)
+{
+    struct dun_buf yaml = {0}, hashes = {0};
+    char *text = read_users_file(c, "mqtt.users_file", c->mqtt.users_file, &yaml);
+    if (text != NULL) config_read_users_text(c, c->mqtt.users_file, text, environ_);
+    wipe_text(&yaml);
+    text = read_users_file(c, "mqtt.password_file", c->mqtt.password_file, &hashes);
+    if (text != NULL) config_users_read_hashes(c, c->mqtt.password_file, text);
+    wipe_text(&hashes);
+    config_users_build(c, read_password);
 }
 
 /* ---- a file that was renewed ---- */

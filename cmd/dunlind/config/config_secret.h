@@ -12,5 +12,7 @@
 void config_read_secrets(struct config *c);
 /* Reads @path again, for each reloadable secret that came from it. Call it before config_finish(). */
 void config_read_secret_again(struct config *c, const char *path);
+/* Reads the files of the users of MQTT, and builds their table. Call it after all other sources. */
+void config_read_users(struct config *c, char *const *environ_);
 
 #endif

@@ -5,6 +5,7 @@
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_template.h"
+#include "cmd/dunlind/config/config_users.h"
 #include "cmd/dunlind/config/config_voters.h"
 
 #include "base/alloc.h"
@@ -20,7 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { FILE_MAX = 128 << 10, KEY_TEXT_MAX = 128 };
+enum { FILE_MAX = 128 << 10, KEY_TEXT_MAX = 128, USER_KEY_MAX = CONFIG_USER_NAME_MAX + 32 };
 
 struct file {
     struct config *c;
@@ -28,6 +29,7 @@ struct file {
     const char *path;
     char *const *variables;
     bool *has_namespace; /* by the place in @c; --dev may have made one before */
+    bool only_users;     /* it is mqtt.users_file */
     bool *aliased;       /* by the number of a node; see yaml_anchors_used() */
 };
 
@@ -287,6 +289,72 @@ static void take_namespaces(const struct file *f, const yaml_node_t *n, struct c
         take_namespace(f, yaml_document_get_node(f->doc, *i));
 }
 
+/* ---- the users of MQTT ---- */
+
+/* Gives each value of @map to the key PREFIX.NAME, if NAME is among @names. An unknown name is not
+ * shown, since it may be a piece of a password. */
+static void take_user_fields(const struct file *f, const char *prefix, const yaml_node_t *map,
+                             const char *const *names, const char *remedy)
+{
+    for (const yaml_node_pair_t *p = map->data.mapping.pairs.start;
+         p < map->data.mapping.pairs.top && !config_is_full(f->c); p++) {
+        const char *name = key_of(f, map, p), *const *known = names;
+        const struct config_source at = source_of(f, yaml_document_get_node(f->doc, p->key));
+        const yaml_node_t *n = yaml_document_get_node(f->doc, p->value);
+        char key[USER_KEY_MAX + sizeof ".password_file"];
+        if (name == NULL) continue;
+        while (*known != NULL && strcmp(*known, name) != 0)
+            known++;
+        (void)snprintf(key, sizeof key, "%s.%s", prefix, *known == NULL ? "" : *known);
+        if (*known == NULL)
+            config_fault(f->c, &at, "%s: has an unknown key; write %s", prefix, remedy);
+        else if (config_users_is_list(key))
+            take_list(f, NULL, key, n, at);
+        else if (strcmp(name, "acl") != 0)
+            take_value(f, NULL, key, n, at);
+    }
+}
+
+static void take_user(const struct file *f, const char *name, const yaml_node_t *map)
+{
+    static const char *const fields[] = {"password", "password_file", "password_hash", "acl", NULL};
+    static const char *const rights[] = {"subscribe", "publish", NULL};
+    static const char acl_form[] = "acl: {subscribe: [FILTER], publish: [FILTER]}";
+    char key[USER_KEY_MAX];
+    (void)snprintf(key, sizeof key, CONFIG_USERS_KEY ".%s", name);
+    take_user_fields(f, key, map, fields, "password, password_file, password_hash or acl");
+    const yaml_node_t *acl = value_of(f, map, "acl");
+    if (acl == NULL) return;
+    const struct config_source at = source_of(f, acl);
+    (void)snprintf(key, sizeof key, CONFIG_USERS_KEY ".%s.acl", name);
+    if (acl->type == YAML_MAPPING_NODE)
+        take_user_fields(f, key, acl, rights, acl_form);
+    else
+        config_fault(f->c, &at, "%s: has keys of its own; write %s", key, acl_form);
+}
+
+/* The index of config_users_declare() finds repeated names, for which key_of() would be too slow. */
+static void take_users(const struct file *f, const yaml_node_t *map, struct config_source at)
+{
+    static const char misshapen[] = "write each user as NAME: {password: PASSWORD}";
+    if (map == NULL || is_nothing(map)) return;
+    if (map->type != YAML_MAPPING_NODE) {
+        config_fault(f->c, &at, CONFIG_USERS_KEY ": is no map; %s", misshapen);
+        return;
+    }
+    for (const yaml_node_pair_t *p = map->data.mapping.pairs.start;
+         p < map->data.mapping.pairs.top && !config_is_full(f->c); p++) {
+        const yaml_node_t *k = yaml_document_get_node(f->doc, p->key);
+        const yaml_node_t *user = yaml_document_get_node(f->doc, p->value);
+        const char *name = text_of(k);
+        at = source_of(f, k);
+        if (name == NULL || user->type != YAML_MAPPING_NODE)
+            config_fault(f->c, &at, CONFIG_USERS_KEY ": this is no user; %s", misshapen);
+        else if (config_users_declare(f->c, name, at))
+            take_user(f, name, user);
+    }
+}
+
 /* ---- keys ---- */
 
 static void take_keys(const struct file *f, const char *section, const yaml_node_t *map);
@@ -372,6 +440,8 @@ static void take_keys(const struct file *f, const char *section, const yaml_node
             form = CONFIG_NOTHING;
         if (section[0] == '\0' && strcmp(name, "namespaces") == 0)
             take_namespaces(f, n, at);
+        else if (form != CONFIG_NOTHING && strcmp(key, CONFIG_USERS_KEY) == 0)
+            take_users(f, n, at);
         else if (form == CONFIG_MAP || form == CONFIG_SECTION)
             take_section(f, key, n, at);
         else if (form == CONFIG_LIST)
@@ -402,6 +472,9 @@ static bool slurp(struct config *c, const char *path, char **text, size_t *len)
     if (failed == 0 && *len <= FILE_MAX) return true;
     if (failed != 0)
         config_fault(c, &at, "cannot be read: %s", strerror(failed));
+    else if (strstr(*text, "mqtt:") != NULL)
+        config_fault(c, &at, "is larger than %d bytes; move the users of MQTT to mqtt.users_file",
+                     FILE_MAX);
     else
         config_fault(c, &at, "is larger than %d bytes; is it the right file?", FILE_MAX);
     dun_free(*text);
@@ -506,6 +579,8 @@ static void take_document(struct file *f)
     const struct config_source merge_at = source_at(f, line);
     if (why != NULL)
         config_fault(f->c, &merge_at, "%s", why);
+    else if (f->only_users)
+        take_users(f, root, at);
     else if (root == NULL || is_nothing(root))
         config_fault(f->c, &at, "is empty; is it the right file?");
     else if (root->type != YAML_MAPPING_NODE)
@@ -583,21 +658,19 @@ static void suggest_import(struct config *c, const char *path, const char *text,
     c->faults = faults;
 }
 
-void config_read_file(struct config *c, const char *path, char *const *environ_)
+static void read_text(struct file f, const char *text, size_t len)
 {
-    char *text;
-    size_t len, line = 0, faults_before = c->faults.len;
+    size_t line = 0;
     yaml_parser_t parser;
     yaml_document_t doc;
-    bool has_namespace[DUN_NAMESPACES_MAX] = {false};
-    struct file f = {c, &doc, path, environ_, has_namespace, NULL};
-    if (!slurp(c, path, &text, &len)) return;
+    f.doc = &doc;
     if (!yaml_parser_initialize(&parser)) DUN_UNREACHABLE();
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, len);
-    const char *excess = yaml_limits_check(dun_slice(text, len), &line);
+    const char *excess = f.only_users ? yaml_limits_check_table(dun_slice(text, len), &line)
+                                      : yaml_limits_check(dun_slice(text, len), &line);
     if (excess != NULL) {
         const struct config_source at = source_at(&f, line);
-        config_fault(c, &at, "%s", excess);
+        config_fault(f.c, &at, "%s", excess);
     } else if (!yaml_parser_load(&parser, &doc)) {
         explain(&f, &parser, text, len);
     } else {
@@ -605,7 +678,25 @@ void config_read_file(struct config *c, const char *path, char *const *environ_)
         yaml_document_delete(&doc);
         refuse_more(&f, &parser, text, len);
     }
-    if (c->faults.len > faults_before) suggest_import(c, path, text, faults_before);
     yaml_parser_delete(&parser);
+}
+
+void config_read_file(struct config *c, const char *path, char *const *environ_)
+{
+    char *text;
+    size_t len, faults_before = c->faults.len;
+    bool has_namespace[DUN_NAMESPACES_MAX] = {false};
+    if (!slurp(c, path, &text, &len)) return;
+    read_text(
+        (struct file){.c = c, .path = path, .variables = environ_, .has_namespace = has_namespace},
+        text, len);
+    if (c->faults.len > faults_before) suggest_import(c, path, text, faults_before);
     dun_free(text);
+}
+
+void config_read_users_text(struct config *c, const char *path, const char *text,
+                            char *const *environ_)
+{
+    read_text((struct file){.c = c, .path = path, .variables = environ_, .only_users = true}, text,
+              strlen(text));
 }

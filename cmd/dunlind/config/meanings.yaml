@@ -363,6 +363,10 @@
   ```yaml
   mqtt:
     namespace: "@mqtt"
+    users:
+      sensor:
+        password_file: /etc/dunlin/sensor.password
+        acl: {publish: ["sensors/{client}/#"]}
   namespaces:
     - name: "@mqtt"
   ```
@@ -380,6 +384,20 @@
   meaning: >-
     An additional address for MQTT through trusted load balancers that use the [PROXY
     protocol](../../deploy/README.md#the-proxy-protocol). If `mqtt.tls_listen` is set, it accepts only TLS.
+- key: mqtt.users
+  meaning: >-
+    A map from user names to their logins. Each user has one of `password`, `password_file` and `password_hash`. A hash
+    is one of `mosquitto_passwd`: `$6$...`, or `$7$...` with at most 10,000 iterations. The optional `acl` adds rights,
+    in the lists `subscribe` and `publish`. Each has up to 64 topic filters, in which `{user}` stands for the user name
+    and `{client}` for the client id.
+- key: mqtt.users_file
+  meaning: >-
+    A YAML file of up to 64 MiB with further users, in the form of `mqtt.users`. Use it for a fleet, since the
+    configuration file may have only 128 KiB.
+- key: mqtt.password_file
+  meaning: >-
+    A file of up to 64 MiB with further users, as `mosquitto_passwd` writes it. To give such a user an `acl`, list the
+    user in `mqtt.users` without a password.
 - key: mqtt.session_expiry_max
   default: '`7d`'
   meaning: >-
@@ -485,7 +503,8 @@
   default: none
   meaning: >-
     [Lists of channels and patterns](../build/auth.md#lists-of-channels-and-patterns), such as `["devices/{user}/#"]`,
-    to which every authenticated user may subscribe or publish, respectively.
+    to which every authenticated user may subscribe or publish, respectively. In the namespace of MQTT, `{client}`
+    stands for the client id.
 
 - |
   ### Presence and messages

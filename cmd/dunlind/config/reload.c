@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "cmd/dunlind/config/config_check.h"
 #include "cmd/dunlind/config/config_merge.h"
+#include "transport/protocol/mqtt/users.h"
 
 #include <string.h>
 
@@ -40,6 +41,9 @@ static bool same_value(const struct key *k, const void *x, const void *y, bool n
         return same_text(*(char *const *)x, *(char *const *)y);
     if (k->kind == LIST) return same_list(x, y);
     if (k->kind == MAP) return same_map(x, y);
+    if (k->kind == USERS)
+        return mqtt_users_equal(((const struct config_users *)x)->table,
+                                ((const struct config_users *)y)->table);
     return memcmp(x, y, config_size_of(k, narrow)) == 0;
 }
 

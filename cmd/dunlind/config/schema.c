@@ -183,6 +183,23 @@ static void write_map(struct json_obj *o, const struct key *k)
     json_obj_end(&names);
 }
 
+static void write_users(struct json_obj *o)
+{
+#define VALUE "{\"$ref\":\"#/definitions/Value\"}"
+#define FILTERS                                                                     \
+    "{\"type\":[\"array\",\"string\"],\"pattern\":\"^\\\\$\\\\{\",\"maxItems\":64," \
+    "\"items\":" VALUE "}"
+#define ONLY "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":"
+    _Static_assert(HUB_PATTERNS_MAX == 64, "the schema says so");
+    write_reference(o, "Map", "");
+    write_raw(o, "additionalProperties",
+              ONLY "{\"password\":" VALUE ",\"password_file\":" VALUE ",\"password_hash\":" VALUE
+                   ",\"acl\":" ONLY "{\"subscribe\":" FILTERS ",\"publish\":" FILTERS "}}}}");
+#undef VALUE
+#undef FILTERS
+#undef ONLY
+}
+
 static void write_form(struct json_obj *o, const struct key *k)
 {
     switch (k->kind) {
@@ -197,6 +214,7 @@ static void write_form(struct json_obj *o, const struct key *k)
         return;
     case LIST: write_list(o, k); return;
     case MAP: write_map(o, k); return;
+    case USERS: write_users(o); return;
     case BOOL: write_reference(o, "Bool", ""); return;
     case LEVEL: write_words(o, "error, warning, info, debug", ", warn", NULL); return;
     case WORD: write_words(o, k->zero_word, "", NULL); return;

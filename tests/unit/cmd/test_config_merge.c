@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "cmd/dunlind/config/config_merge.h"
+#include "transport/protocol/mqtt/users.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -71,6 +72,8 @@ static void set_mark(const struct key *k, void *at, uint8_t mark, bool narrow)
         *(struct config_list *)at = (struct config_list){1, {dun_strdup(text)}};
     else if (k->kind == MAP)
         *(struct config_map *)at = (struct config_map){1, {{.name = dun_strdup(text)}}};
+    else if (k->kind == USERS)
+        ((struct config_users *)at)->table = mark == 0 ? NULL : mqtt_users_create();
     else
         memset(at, mark, config_size_of(k, narrow));
 }
@@ -80,6 +83,7 @@ static int mark_of(const struct key *k, const void *at)
     if (k->kind == TEXT || k->kind == ADDRESS) return **(char *const *)at - '0';
     if (k->kind == LIST) return ((const struct config_list *)at)->at[0][0] - '0';
     if (k->kind == MAP) return ((const struct config_map *)at)->at[0].name[0] - '0';
+    if (k->kind == USERS) return ((const struct config_users *)at)->table != NULL;
     return *(const uint8_t *)at;
 }
 
@@ -107,6 +111,7 @@ static void every_key_reloads_as_the_page_says(void **state)
     (void)state;
     mark_all(&used, 0);
     mark_all(&next, 1);
+    next.mqtt.namespace[0] = used.mqtt.namespace[0]; /* or the users would wait for a restart */
     config_init(&merged);
     config_merge(&used, &next, true, &merged);
     for (const struct key *k = config_keys.at; k < config_keys.at + config_keys.count; k++)

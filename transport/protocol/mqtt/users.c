@@ -20,7 +20,7 @@ struct mqtt_users {
 };
 
 /* The key need not be secret, because only the operator chooses the names in a table. */
-static uint64_t hash_name(struct dun_slice name)
+uint64_t mqtt_users_hash(struct dun_slice name)
 {
     static const uint8_t key[crypto_shorthash_KEYBYTES];
     uint64_t hash;
@@ -48,7 +48,8 @@ static bool has_name(const struct dun_map_node *node, const void *name)
 static const struct user *find_user(const struct mqtt_users *users, struct dun_slice name)
 {
     if (users == NULL || name.len == 0) return NULL;
-    return (const struct user *)dun_map_find(&users->by_name, hash_name(name), has_name, &name);
+    return (const struct user *)dun_map_find(&users->by_name, mqtt_users_hash(name), has_name,
+                                             &name);
 }
 
 struct mqtt_users *mqtt_users_create(void)
@@ -66,7 +67,7 @@ bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
     *u = (struct user){.password = *password, .name_len = name.len, .acl_len = acl.len};
     memcpy(u->text, name.data, name.len);
     if (acl.len != 0) memcpy(u->text + name.len, acl.data, acl.len);
-    dun_map_insert(&users->by_name, &u->node, hash_name(name));
+    dun_map_insert(&users->by_name, &u->node, mqtt_users_hash(name));
     return true;
 }
 

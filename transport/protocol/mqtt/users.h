@@ -16,6 +16,7 @@ bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
 const struct mqtt_users *mqtt_users_ref(const struct mqtt_users *users);
 void mqtt_users_unref(const struct mqtt_users *users);
 
+uint64_t mqtt_users_hash(struct dun_slice name); /* for a map of the configured names */
 size_t mqtt_users_count(const struct mqtt_users *users);
 bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
 

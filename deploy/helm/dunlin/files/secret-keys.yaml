@@ -16,3 +16,4 @@ backend.events_url: '(?i)://[^/]*@|[?&][^=&]*(key|token|secret|pass|sig|auth|cod
 backend.key: ''
 backend.static_headers: ''
 kafka.librdkafka: 'password|passphrase|secret|key\.pem|sasl\.oauthbearer\.config'
+mqtt.users: ''

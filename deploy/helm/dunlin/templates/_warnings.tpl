@@ -15,7 +15,11 @@ has it too, as a comment. `helm lint` prints neither, but logs the text of a `fa
 {{- if kindIs "map" $value -}}
 {{- range $name, $text := $value -}}
 {{- if and (regexMatch $entries $name) (not (regexMatch ".[._]file$" $name)) -}}
+{{- if kindIs "map" $text -}}
+{{- $_ := set $texts (printf "%s.%s.password" $key $name) (get $text "password") -}}
+{{- else -}}
 {{- $_ := set $texts (printf "%s.%s" $key $name) $text -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- else if regexMatch $entries (toString $value) -}}

@@ -1,0 +1,328 @@
+/* cmd/dunlind/config/config_users.c: see the header. */
+#include "cmd/dunlind/config/config_users.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "cmd/dunlind/config/config_trees.h"
+#include "transport/codec/json_obj.h"
+#include "transport/codec/utf8.h"
+#include "transport/protocol/mqtt/users.h"
+
+#include <sodium.h>
+#include <stdio.h>
+
+enum field { SUBSCRIBE, PUBLISH, PASSWORD, PASSWORD_FILE, PASSWORD_HASH, NO_FIELD };
+
+static const char *const rights[] = {[SUBSCRIBE] = "subscribe", [PUBLISH] = "publish"};
+
+struct user_draft {
+    struct dun_map_node node;
+    struct user_draft *next; /* in the order of first mention, as the errors should be */
+    struct config_source named, declared; /* the first mention, and the entry in a YAML map */
+    struct config_source password_at;     /* also if the password was refused */
+    struct password_hash password;
+    char *password_file; /* NULL: the password is known */
+    struct user_list {
+        struct dun_buf entries; /* each ends with a NUL */
+        struct config_source at;
+    } acl[DUN_COUNT(rights)];
+    char name[];
+};
+
+/* ---- drafts ---- */
+
+static bool has_name(const struct dun_map_node *node, const void *name)
+{
+    _Static_assert(offsetof(struct user_draft, node) == 0, "a node is its draft");
+    return dun_slice_is(*(const struct dun_slice *)name, ((const struct user_draft *)node)->name);
+}
+
+static bool is_user_name(struct dun_slice name)
+{
+    for (size_t i = 0; i < name.len; i++)
+        if (name.data[i] < ' ' || name.data[i] == 0x7f) return false;
+    return name.len != 0 && name.len <= CONFIG_USER_NAME_MAX && utf8_valid(name);
+}
+
+/* Creates the draft if need be. Returns NULL after it has added a fault. */
+static struct user_draft *draft_of(struct config *c, struct dun_slice name,
+                                   const struct config_source *at)
+{
+    struct config_users *users = &c->mqtt.users;
+    if (!is_user_name(name)) {
+        config_fault(c, at,
+                     CONFIG_USERS_KEY
+                     ": this is no user name; write 1 to %d bytes of UTF-8 without "
+                     "control characters",
+                     CONFIG_USER_NAME_MAX);
+        return NULL;
+    }
+    uint64_t hash = mqtt_users_hash(name);
+    struct user_draft *u = (struct user_draft *)dun_map_find(&users->drafts, hash, has_name, &name);
+    if (u != NULL) return u;
+    u = dun_calloc(1, sizeof *u + name.len + 1);
+    memcpy(u->name, name.data, name.len);
+    u->named = *at;
+    dun_map_insert(&users->drafts, &u->node, hash);
+    *(users->last == NULL ? &users->first : &users->last->next) = u;
+    users->last = u;
+    return u;
+}
+
+static void free_drafts(struct config_users *users)
+{
+    while (users->first != NULL) {
+        struct user_draft *u = users->first;
+        users->first = u->next;
+        for (size_t i = 0; i < DUN_COUNT(u->acl); i++)
+            dun_buf_deinit(&u->acl[i].entries);
+        sodium_memzero(&u->password, sizeof u->password);
+        dun_free(u->password_file);
+        dun_free(u);
+    }
+    dun_map_deinit(&users->drafts);
+    *users = (struct config_users){.table = users->table};
+}
+
+void config_users_deinit(struct config_users *users)
+{
+    free_drafts(users);
+    mqtt_users_unref(users->table);
+    users->table = NULL;
+}
+
+static void refuse_repeat(struct config *c, const struct user_draft *u, const char *what,
+                          const struct config_source *at, const struct config_source *first)
+{
+    char line[CONFIG_NUMBER_MAX] = "";
+    if (first->line != 0) (void)snprintf(line, sizeof line, ":%u", first->line);
+    config_fault(c, at, CONFIG_USERS_KEY ".%s: %s in %.*s%s already; remove one", u->name, what,
+                 (int)first->from.len, (const char *)first->from.data, line);
+}
+
+bool config_users_declare(struct config *c, const char *name, struct config_source at)
+{
+    struct user_draft *u = draft_of(c, dun_slice_str(name), &at);
+    if (u == NULL) return false;
+    bool first = u->declared.from.len == 0;
+    if (first)
+        u->declared = at;
+    else
+        refuse_repeat(c, u, "is", &at, &u->declared);
+    return first;
+}
+
+/* ---- fields ---- */
+
+/* A name may have dots, so a key is read from its end. In a variable, each '_' has become a dot. */
+static enum field split_key(const char *key, struct dun_slice *name)
+{
+    static const struct {
+        const char *ending;
+        enum field field;
+    } endings[] = {{".acl.subscribe", SUBSCRIBE},     {".acl.publish", PUBLISH},
+                   {".password", PASSWORD},           {".password_file", PASSWORD_FILE},
+                   {".password.file", PASSWORD_FILE}, {".password_hash", PASSWORD_HASH},
+                   {".password.hash", PASSWORD_HASH}};
+    size_t start = strlen(CONFIG_USERS_KEY "."), len = strlen(key);
+    for (size_t i = 0; i < DUN_COUNT(endings); i++) {
+        size_t n = strlen(endings[i].ending);
+        if (len < start + n || strcmp(key + len - n, endings[i].ending) != 0) continue;
+        *name = dun_slice(key + start, len - n - start);
+        return endings[i].field;
+    }
+    return NO_FIELD;
+}
+
+bool config_users_is_list(const char *key)
+{
+    struct dun_slice name;
+    return split_key(key, &name) <= PUBLISH;
+}
+
+bool config_users_is_path(const char *key)
+{
+    struct dun_slice name;
+    return split_key(key, &name) == PASSWORD_FILE;
+}
+
+/* A variable or an option replaces a password. A file does not, since no file outranks another. */
+static dun_err set_password(struct config *c, struct user_draft *u, enum field field,
+                            const char *value, const struct config_source *at)
+{
+    const char *why = NULL;
+    if (u->password_at.from.len != 0 && at->line != 0) {
+        refuse_repeat(c, u, "has a password", at, &u->password_at);
+        return DUN_E_CONFIG;
+    }
+    u->password_at = *at;
+    dun_free(u->password_file);
+    u->password_file = NULL;
+    if (value[0] == '\0' || strcmp(value, "...") == 0)
+        why = "is empty or a placeholder; write the real one";
+    else if (field == PASSWORD_HASH)
+        why = password_hash_parse(dun_slice_str(value), &u->password);
+    else if (field == PASSWORD_FILE)
+        u->password_file = dun_strdup(value);
+    else
+        u->password = password_hash_of(dun_slice_str(value));
+    if (why == NULL) return DUN_OK;
+    config_fault(c, at, CONFIG_USERS_KEY ".%s: this password %s", u->name, why);
+    return DUN_E_CONFIG;
+}
+
+dun_err config_users_set(struct config *c, const char *key, const char *value,
+                         const struct config_source *at)
+{
+    struct dun_slice name;
+    enum field field = split_key(key, &name);
+    if (field == NO_FIELD) {
+        config_fault(c, at,
+                     CONFIG_USERS_KEY
+                     ": write " CONFIG_USERS_KEY ".NAME.FIELD=VALUE, with password, "
+                     "password_file, password_hash, acl.subscribe or acl.publish as the field");
+        return DUN_E_CONFIG;
+    }
+    DUN_ASSERT(field > PUBLISH);
+    struct user_draft *u = draft_of(c, name, at);
+    return u == NULL ? DUN_E_CONFIG : set_password(c, u, field, value, at);
+}
+
+dun_err config_users_set_list(struct config *c, const char *key, char *const *items, uint32_t count,
+                              const struct config_source *at)
+{
+    struct dun_slice name;
+    enum field field = split_key(key, &name);
+    DUN_ASSERT(field <= PUBLISH);
+    struct user_draft *u = draft_of(c, name, at);
+    if (u == NULL) return DUN_E_CONFIG;
+    if (count > HUB_PATTERNS_MAX) {
+        config_fault(c, at, "%s: has over %d entries; cover several topics with + or #", key,
+                     HUB_PATTERNS_MAX);
+        return DUN_E_CONFIG;
+    }
+    struct user_list *list = &u->acl[field];
+    if (list->at.from.len != 0 && at->line != 0) {
+        refuse_repeat(c, u, "has this list", at, &list->at);
+        return DUN_E_CONFIG;
+    }
+    list->at = *at;
+    list->entries.len = 0;
+    for (uint32_t i = 0; i < count; i++)
+        dun_buf_add(&list->entries, items[i], strlen(items[i]) + 1);
+    return DUN_OK;
+}
+
+static char *trim_blanks(char *text)
+{
+    text += strspn(text, " \t");
+    for (size_t n = strlen(text); n > 0 && strchr(" \t\r", text[n - 1]) != NULL; n--)
+        text[n - 1] = '\0';
+    return text;
+}
+
+void config_users_read_hashes(struct config *c, const char *path, char *text)
+{
+    struct config_source at = {.from = dun_slice_str(path)};
+    while (text != NULL && !config_is_full(c)) {
+        char *hash = trim_blanks(strsep(&text, "\n"));
+        at.line++;
+        if (hash[0] == '\0' || hash[0] == '#') continue;
+        const char *name = trim_blanks(strsep(&hash, ":"));
+        if (hash == NULL) {
+            config_fault(c, &at,
+                         "this line has no colon; write NAME:HASH, as mosquitto_passwd does");
+            continue;
+        }
+        struct user_draft *u = draft_of(c, dun_slice_str(name), &at);
+        if (u != NULL) (void)set_password(c, u, PASSWORD_HASH, trim_blanks(hash), &at);
+    }
+}
+
+/* ---- the table ---- */
+
+static const char *filter_mistake(const struct config *c, const struct hub_namespace *ns,
+                                  const char *filter)
+{
+    if (!utf8_valid(dun_slice_str(filter))) return "write it in UTF-8";
+    if (dun_slice_starts(dun_slice_str(filter), "$share/"))
+        return "leave out $share/NAME/, since the filter after it decides";
+    return config_pattern_mistake(c, ns, filter);
+}
+
+static void write_list(struct config *c, const struct hub_namespace *ns, const struct user_draft *u,
+                       enum field right, struct json_obj *acl)
+{
+    const struct user_list *list = &u->acl[right];
+    struct dun_buf channel = {0};
+    if (list->entries.len == 0) return;
+    struct json_arr array = json_obj_array(acl, rights[right]);
+    for (struct dun_slice rest = dun_buf_view(&list->entries); rest.len > 0;) {
+        const char *filter = (const char *)dun_slice_take(&rest, '\0').data;
+        const char *mistake = filter_mistake(c, ns, filter);
+        if (mistake != NULL)
+            config_fault(c, &list->at, CONFIG_USERS_KEY ".%s.acl.%s: \"%.80s\": %s", u->name,
+                         rights[right], filter, mistake);
+        channel.len = 0;
+        dun_buf_printf(&channel, "%s:", ns->store.name);
+        dun_buf_str(&channel, filter);
+        json_arr_text(&array, dun_buf_view(&channel));
+    }
+    json_arr_end(&array);
+    dun_buf_deinit(&channel);
+}
+
+static void write_acl(struct config *c, const struct hub_namespace *ns, const struct user_draft *u,
+                      struct dun_buf *out)
+{
+    out->len = 0;
+    if (u->acl[SUBSCRIBE].entries.len + u->acl[PUBLISH].entries.len == 0) return;
+    struct json_obj acl = json_obj_begin(out);
+    write_list(c, ns, u, SUBSCRIBE, &acl);
+    write_list(c, ns, u, PUBLISH, &acl);
+    json_obj_end(&acl);
+}
+
+static void resolve_password(struct config *c, struct user_draft *u,
+                             config_password_reader read_password)
+{
+    char key[CONFIG_USER_NAME_MAX + CONFIG_VARIABLE_MAX];
+    if (u->password_at.from.len == 0)
+        config_fault(c, &u->named,
+                     CONFIG_USERS_KEY ".%s: has no password; write password, password_file or "
+                                      "password_hash, or add the user to mqtt.password_file",
+                     u->name);
+    if (u->password_file == NULL) return;
+    (void)snprintf(key, sizeof key, CONFIG_USERS_KEY ".%s.password_file", u->name);
+    char *password = read_password(c, key, u->password_file, &u->password_at);
+    if (password == NULL) return;
+    u->password = password_hash_of(dun_slice_str(password));
+    sodium_memzero(password, strlen(password));
+    dun_free(password);
+}
+
+void config_users_build(struct config *c, config_password_reader read_password)
+{
+    struct config_users *users = &c->mqtt.users;
+    const char *name = c->mqtt.namespace;
+    uint32_t n = name == NULL ? c->namespace_count : config_namespace_place(c, name);
+    /* An earlier error may have cost a user its password, and config_finish_mqtt() reports a
+     * namespace that is missing or is no tree. */
+    if (c->fault_count != 0 || n == c->namespace_count ||
+        !hub_namespace_is_tree(&c->namespaces[n])) {
+        free_drafts(users);
+        return;
+    }
+    struct mqtt_users *table = mqtt_users_create();
+    struct dun_buf acl = {0};
+    for (struct user_draft *u = users->first; u != NULL && !config_is_full(c); u = u->next) {
+        resolve_password(c, u, read_password);
+        write_acl(c, &c->namespaces[n], u, &acl);
+        bool added =
+            mqtt_users_add(table, dun_slice_str(u->name), &u->password, dun_buf_view(&acl));
+        DUN_ASSERT(added);
+    }
+    dun_buf_deinit(&acl);
+    config_users_deinit(users);
+    users->table = table;
+}
