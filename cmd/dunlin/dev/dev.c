@@ -62,7 +62,7 @@ static int send_request(const struct dev_plan *plan, const struct args_parsed *p
         return args_fail(EXIT_USAGE, "dev: a peer's name is missing, as in dunlin dev %s n3",
                          verbs[verb]);
     if (plan->voter_count != 0 || plan->edge_count != 0 || plan->restart || plan->verbose ||
-        plan->log_dir != NULL || plan->data_dir != NULL || plan->rest_count != 0)
+        plan->mqtt || plan->log_dir != NULL || plan->data_dir != NULL || plan->rest_count != 0)
         return args_fail(EXIT_USAGE, "dev: %s takes no option but --port", verbs[verb]);
     return dev_control_call((uint32_t)plan->port, verb, p->words[1]);
 }
@@ -85,6 +85,8 @@ int dunlin_dev(int argc, char **argv)
          &plan.edge_count, 0, DEV_EDGES_MAX},
         {"port", OPT_NUMBER, "PORT", "first client port (8000); shifts the others by as much",
          &plan.port, 1024, 65000},
+        {"mqtt", OPT_FLAG, NULL, "also serve MQTT, from port 1883 on, in the tree @mqtt",
+         &plan.mqtt, 0, 0},
         {"data-dir", OPT_TEXT, "DIR", "keep the history in DIR, so that it survives a stop",
          &plan.data_dir, 0, 0},
         {"restart", OPT_FLAG, NULL, "start a peer that died again, after a second", &plan.restart,

@@ -14,6 +14,7 @@
 
 enum {
     DEV_PORT_DEFAULT = 8000,
+    DEV_MQTT_PORT_DEFAULT = 1883,
     DEV_VOTERS_DEFAULT = 3,
     DEV_EDGES_MAX = 100,
     DEV_PEERS_MAX = DUN_VOTERS_MAX + DEV_EDGES_MAX,
@@ -25,12 +26,13 @@ struct dev_peer_plan {
     char name[DEV_NAME_SIZE];
     bool voter;
     uint32_t client_port, gossip_port, replication_port, admin_port;
+    uint32_t mqtt_port; /* 0 without --mqtt */
 };
 
 struct dev_plan {
     /* From the command line: */
     uint64_t voter_count, edge_count, port;
-    bool restart, verbose;
+    bool restart, verbose, mqtt;
     const char *log_dir, *data_dir; /* NULL: not given */
     char **rest;                    /* options for every dunlind */
     int rest_count;

@@ -153,6 +153,7 @@ static void reply_started_if_due(const struct cluster *c, struct peer *p, uint64
 static int start_peer(struct cluster *c, struct peer *p)
 {
     const struct dev_peer_plan *plan = p->plan;
+    char mqtt[32] = "";
     int log_fd = -1;
     pid_t pid = dev_spawn(c->plan, plan, &log_fd);
     if (pid < 0)
@@ -160,10 +161,12 @@ static int start_peer(struct cluster *c, struct peer *p)
     p->pid = pid;
     p->restart_at_ms = 0;
     dev_log_attach(&p->log, &c->loop, log_fd);
+    if (plan->mqtt_port != 0)
+        (void)snprintf(mqtt, sizeof mqtt, " mqtt=127.0.0.1:%u", plan->mqtt_port);
     printf("peer=%s pid=%d client=127.0.0.1:%u gossip=127.0.0.1:%u replication=127.0.0.1:%u "
-           "admin=127.0.0.1:%u\n",
+           "admin=127.0.0.1:%u%s\n",
            plan->name, (int)pid, plan->client_port, plan->gossip_port, plan->replication_port,
-           plan->admin_port);
+           plan->admin_port, mqtt);
     return EXIT_FINE;
 }
 

@@ -16,6 +16,7 @@ enum {
     PORT_GOSSIP = 7946, /* replication and admin follow it */
     PORT_STEP = 10,     /* between the peer ports of neighbours */
     PORT_EDGES = 200,   /* from the first client port to the peer ports of the first edge */
+    PORT_MQTT_BELOW = DEV_PORT_DEFAULT - DEV_MQTT_PORT_DEFAULT,
 };
 
 /* Does nobody listen there? Another program may still take the port before the peer does, but most
@@ -46,10 +47,11 @@ static int check_ports(const struct dev_plan *plan)
         } ports[] = {{"client", p->client_port},
                      {"gossip", p->gossip_port},
                      {"replication", p->replication_port},
-                     {"admin", p->admin_port}};
+                     {"admin", p->admin_port},
+                     {"MQTT", p->mqtt_port}};
         for (size_t k = 0; k < DUN_COUNT(ports); k++) {
             int error;
-            if (port_free(ports[k].port, &error)) continue;
+            if (ports[k].port == 0 || port_free(ports[k].port, &error)) continue;
             if (error == EADDRNOTAVAIL)
                 return args_fail(EXIT_SYSTEM, "dev: this host has no address 127.0.0.1; run ip "
                                               "address add 127.0.0.1/8 dev lo");
@@ -93,8 +95,16 @@ static void assign_peer(struct dev_peer_plan *p, uint32_t index, uint32_t voters
 int dev_plan_complete(struct dev_plan *plan)
 {
     plan->count = (uint32_t)(plan->voter_count + plan->edge_count);
-    for (uint32_t i = 0; i < plan->count; i++)
-        assign_peer(&plan->peers[i], i, (uint32_t)plan->voter_count, (uint32_t)plan->port);
+    if (plan->mqtt && plan->port <= PORT_MQTT_BELOW)
+        return args_fail(EXIT_USAGE,
+                         "dev: the ports for MQTT lie %d below the client ports; write a higher "
+                         "--port, such as 9000",
+                         PORT_MQTT_BELOW);
+    for (uint32_t i = 0; i < plan->count; i++) {
+        struct dev_peer_plan *p = &plan->peers[i];
+        assign_peer(p, i, (uint32_t)plan->voter_count, (uint32_t)plan->port);
+        if (plan->mqtt) p->mqtt_port = p->client_port - PORT_MQTT_BELOW;
+    }
     if (plan->port != DEV_PORT_DEFAULT)
         (void)snprintf(plan->port_option, sizeof plan->port_option, " --port %u",
                        (unsigned)plan->port);

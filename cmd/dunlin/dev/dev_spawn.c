@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { WORDS_MAX = DEV_REST_MAX + 23 };
+enum { WORDS_MAX = DEV_REST_MAX + 29 };
 
 struct peer_argv {
     char *words[WORDS_MAX + 1];
@@ -44,6 +44,16 @@ static void add_address(struct peer_argv *a, const char *option, uint32_t port)
     add_option(a, option, text);
 }
 
+static void add_mqtt(struct peer_argv *a, uint32_t port)
+{
+    char listen[48];
+    (void)snprintf(listen, sizeof listen, "mqtt.listen=127.0.0.1:%u", port);
+    /* Setting any option creates the namespace, and this value is a tree's default. */
+    add_option(a, "--set", "namespaces.@mqtt.allow_wildcards=true");
+    add_option(a, "--set", "mqtt.namespace=@mqtt");
+    add_option(a, "--set", listen);
+}
+
 static void build_argv(const struct dev_plan *plan, const struct dev_peer_plan *p, bool only_check,
                        struct peer_argv *a)
 {
@@ -66,6 +76,7 @@ static void build_argv(const struct dev_plan *plan, const struct dev_peer_plan *
     add_address(a, "--replication", p->replication_port);
     add_address(a, "--admin", p->admin_port);
     add_option(a, "--set", "namespaces.@dev.last_value=true"); /* a tree, for trying patterns */
+    if (p->mqtt_port != 0) add_mqtt(a, p->mqtt_port);
     if (p->voter && plan->data_dir != NULL) {
         char setting[PATH_MAX + 32];
         (void)snprintf(setting, sizeof setting, "store.dir=%s/%s", plan->data_dir, p->name);

@@ -75,6 +75,18 @@ story('the schema and dunlind agree on each kind of value', async () => {
       assertAgreement(text, good.includes(value));
     }
   }
+  const users = {
+    '': true,
+    '{Ann B.: {password: 1234, acl: {subscribe: ["{client}/#"], publish: "${LIST}"}}}': true,
+    [`{a: {password_file: ${secretFile}}}`]: true,
+    '[a]': false,
+    '{a: b}': false,
+    '{a: {pasword: b}}': false,
+    '{a: {password: b, acl: {publish: c}}}': false,
+    '{a: {password: b, acl: {read: [c]}}}': false,
+  };
+  for (const [value, valid] of Object.entries(users))
+    assertAgreement(`namespaces: [{name: "@m"}]\nmqtt: {namespace: "@m", users: ${value}}`, valid);
   for (const [value, valid] of Object.entries({ off: true, No: true, SLOW: true, '50ms': true, 0: true, on: false, 50: false }))
     assertAgreement(`namespaces: [{name: a, last_value: true, conflation: ${value}}]`, valid);
 });
