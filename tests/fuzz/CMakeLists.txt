@@ -6,6 +6,7 @@ file(GLOB fuzz_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz_*.c)
 list(REMOVE_ITEM fuzz_files ${CMAKE_CURRENT_SOURCE_DIR}/fuzz_replay.c)
 # Parts without I/O of what otherwise is in a program, or beside libuv.
 set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
+    ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_faults.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_finish.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_kafka.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_kafka_values.c
@@ -14,6 +15,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_trees.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_users.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_keys.c
+    ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_pattern.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_print.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_voters.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_template.c

@@ -39,14 +39,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(text, rest.data, rest.len);
     config_init(c);
     config_set(c, "mqtt.namespace", "@m", at);
-    (void)config_namespace(c, "@m", at);
+    const struct hub_namespace *ns = config_namespace(c, "@m", at);
     if (hashes) {
         check_hash(rest);
         config_users_read_hashes(c, "users", text);
     } else {
         config_read_users_text(c, "users", text, variables);
     }
-    config_users_build(c, read_password);
+    config_users_build(c, ns, read_password);
     DUN_ASSERT((c->fault_count == 0) == (c->faults.len == 0));
     DUN_ASSERT(c->fault_count != 0 || c->mqtt.users.table != NULL);
     config_deinit(c);

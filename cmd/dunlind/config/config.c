@@ -15,7 +15,6 @@
 
 #include <ctype.h>
 #include <sodium.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -149,46 +148,6 @@ const char *config_key_like(const char *name)
 const char *config_option_like(const char *name)
 {
     return like(&config_options, name);
-}
-
-/* ---- faults ---- */
-
-bool config_is_full(const struct config *c)
-{
-    return c->fault_count > CONFIG_FAULTS_MAX;
-}
-
-__attribute__((format(printf, 3, 0))) static void
-add_line(struct dun_buf *lines, const struct config_source *at, const char *fmt, va_list args)
-{
-    char text[CONFIG_WHY_MAX];
-    vsnprintf(text, sizeof text, fmt, args);
-    for (char *p = text; *p != '\0'; p++)
-        if ((unsigned char)*p < ' ') *p = '?'; /* one fault, one line */
-    dun_buf_slice(lines, at->from);
-    if (at->line != 0) dun_buf_printf(lines, ":%u", at->line);
-    dun_buf_printf(lines, "%s%s\n", at->from.len != 0 ? ": " : "", text);
-}
-
-void config_fault(struct config *c, const struct config_source *at, const char *fmt, ...)
-{
-    va_list args;
-    if (config_is_full(c)) return;
-    if (c->fault_count++ == CONFIG_FAULTS_MAX) {
-        dun_buf_str(&c->faults, "and more; correct these first\n");
-        return;
-    }
-    va_start(args, fmt);
-    add_line(&c->faults, at, fmt, args);
-    va_end(args);
-}
-
-void config_warn(struct config *c, const struct config_source *at, const char *fmt, ...)
-{
-    va_list args;
-    va_start(args, fmt);
-    add_line(&c->warnings, at, fmt, args);
-    va_end(args);
 }
 
 /* ---- one value ---- */

@@ -9,11 +9,6 @@ enum { MESSAGE_SIZE_DEFAULT = 1 << 20, NEW_CHANNELS_DEFAULT = 1000000 };
 
 _Static_assert((int)MESSAGE_SIZE_DEFAULT <= (int)DUN_PAYLOAD_MAX, "the default is in range");
 
-bool config_is_mqtt_namespace(const struct config *c, const struct hub_namespace *ns)
-{
-    return c->mqtt.namespace != NULL && strcmp(c->mqtt.namespace, ns->store.name) == 0;
-}
-
 const char *config_mqtt_listen(const struct config *c)
 {
     bool listens = c->mqtt.namespace != NULL && strcmp(c->mqtt.listen, CONFIG_NONE) != 0;

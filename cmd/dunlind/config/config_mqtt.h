@@ -4,7 +4,6 @@
 
 #include "cmd/dunlind/config/config.h"
 
-bool config_is_mqtt_namespace(const struct config *c, const struct hub_namespace *ns);
 /* The address of the listener without TLS; NULL: there is none. */
 const char *config_mqtt_listen(const struct config *c);
 /* A part of config_finish(), which precedes all checks that use store.max_message_size. */

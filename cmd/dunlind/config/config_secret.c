@@ -371,7 +371,9 @@ void config_read_users(struct config *c, char *const *environ_)
     text = read_users_file(c, "mqtt.password_file", c->mqtt.password_file, &hashes);
     if (text != NULL) config_users_read_hashes(c, c->mqtt.password_file, text);
     wipe_text(&hashes);
-    config_users_build(c, read_password);
+    const char *name = c->mqtt.namespace;
+    uint32_t n = name == NULL ? c->namespace_count : config_namespace_place(c, name);
+    config_users_build(c, n < c->namespace_count ? &c->namespaces[n] : NULL, read_password);
 }
 
 /* ---- a file that was renewed ---- */

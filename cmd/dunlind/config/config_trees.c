@@ -1,14 +1,13 @@
 /* cmd/dunlind/config/config_trees.c: see the header. */
 #include "cmd/dunlind/config/config_trees.h"
 
-#include "cmd/dunlind/config/config_mqtt.h"
 #include "cmd/dunlind/config/config_option.h"
+#include "cmd/dunlind/config/config_pattern.h"
 #include "store/pattern.h"
 #include "transport/hub/access/acl.h"
 
 enum { HISTORY_SIZE = 1000, DAY_MS = 24 * 3600 * 1000 };
 
-#define CLIENT_MARK "{client}"
 #define ONLY_IN_TREES "is no tree; a tree's name begins with '@', as in \"@devices\""
 
 /* This runs before the keys for Kafka are finished, which set the namespace's source. */
@@ -46,29 +45,6 @@ static void refuse_what_trees_lack(struct config *c, uint32_t n)
         if (config_is_kafka(k) && option_is_given(c, n, k->name))
             option_refuse(c, n, k->name, "is a tree, which cannot use Kafka; remove the '@'");
     }
-}
-
-const char *config_pattern_mistake(const struct config *c, const struct hub_namespace *ns,
-                                   const char *entry)
-{
-    struct dun_buf name = {0};
-    bool slash = strcmp(ns->store.name, STORE_NAMESPACE_SLASH) == 0;
-    if (slash && entry[0] != '/') return "write the whole name, as in /TOPIC/KEY";
-    if (!slash) dun_buf_printf(&name, "%s:", ns->store.name);
-    dun_buf_str(&name, entry);
-    enum pattern_kind kind = hub_pattern_kind(ns, dun_buf_view(&name));
-    size_t len = name.len;
-    dun_buf_deinit(&name);
-    if (kind > PATTERN_VALID) return pattern_mistake_text(kind);
-    if (len > DUN_CHANNEL_MAX) return "with its namespace, a name may have at most 255 bytes";
-    if (pattern_in_tree(dun_slice_str(entry))) return "leave out the namespace and its ':'";
-    for (const char *at = entry; (at = strchr(at, '{')) != NULL; at++) {
-        if (strncmp(at, HUB_USER_MARK, strlen(HUB_USER_MARK)) == 0) continue;
-        if (!config_is_mqtt_namespace(c, ns)) return "the only placeholder is " HUB_USER_MARK;
-        if (strncmp(at, CLIENT_MARK, strlen(CLIENT_MARK)) != 0)
-            return "the only placeholders are " HUB_USER_MARK " and " CLIENT_MARK;
-    }
-    return NULL;
 }
 
 static struct hub_patterns take_patterns(struct config *c, uint32_t n, const char *option,

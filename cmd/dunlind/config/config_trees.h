@@ -6,8 +6,5 @@
 
 /* Call it before the other checks of namespaces, which need a tree's defaults. */
 void config_finish_trees(struct config *c);
-/* Returns NULL if @entry, which lacks its namespace, is a name or a pattern in @ns. */
-const char *config_pattern_mistake(const struct config *c, const struct hub_namespace *ns,
-                                   const char *entry);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "cmd/dunlind/config/config_trees.h"
+#include "cmd/dunlind/config/config_pattern.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 #include "transport/protocol/mqtt/users.h"
@@ -301,15 +301,13 @@ static void resolve_password(struct config *c, struct user_draft *u,
     dun_free(password);
 }
 
-void config_users_build(struct config *c, config_password_reader read_password)
+void config_users_build(struct config *c, const struct hub_namespace *ns,
+                        config_password_reader read_password)
 {
     struct config_users *users = &c->mqtt.users;
-    const char *name = c->mqtt.namespace;
-    uint32_t n = name == NULL ? c->namespace_count : config_namespace_place(c, name);
     /* An earlier error may have cost a user its password, and config_finish_mqtt() reports a
      * namespace that is missing or is no tree. */
-    if (c->fault_count != 0 || n == c->namespace_count ||
-        !hub_namespace_is_tree(&c->namespaces[n])) {
+    if (c->fault_count != 0 || ns == NULL || !hub_namespace_is_tree(ns)) {
         free_drafts(users);
         return;
     }
@@ -317,7 +315,7 @@ void config_users_build(struct config *c, config_password_reader read_password)
     struct dun_buf acl = {0};
     for (struct user_draft *u = users->first; u != NULL && !config_is_full(c); u = u->next) {
         resolve_password(c, u, read_password);
-        write_acl(c, &c->namespaces[n], u, &acl);
+        write_acl(c, ns, u, &acl);
         bool added =
             mqtt_users_add(table, dun_slice_str(u->name), &u->password, dun_buf_view(&acl));
         DUN_ASSERT(added);

@@ -29,8 +29,9 @@ void config_users_read_hashes(struct config *c, const char *path, char *text);
 /* Returns the password in the file @path, for dun_free(), or NULL after it has added a fault. */
 typedef char *(*config_password_reader)(struct config *c, const char *key, const char *path,
                                         const struct config_source *at);
-/* Checks the drafts, and replaces them by the table. */
-void config_users_build(struct config *c, config_password_reader read_password);
+/* Checks the drafts, and replaces them by the table. @ns is the namespace of MQTT, or NULL. */
+void config_users_build(struct config *c, const struct hub_namespace *ns,
+                        config_password_reader read_password);
 void config_users_deinit(struct config_users *users);
 
 #endif

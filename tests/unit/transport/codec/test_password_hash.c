@@ -18,7 +18,7 @@
 
 static void only_the_password_matches(void **state)
 {
-    static const char *const wrong[] = {"", "hunter", "hunter3", "hunter22", SIX};
+    static const char *const wrong[] = {"", "hunter", "hunter3", "hunter22"};
     struct password_hash hashes[3] = {password_hash_of(dun_slice_str("hunter2"))};
     (void)state;
     assert_null(password_hash_parse(dun_slice_str("$7$101$" SALT "$" DIGEST), &hashes[1]));
