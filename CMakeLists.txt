@@ -99,7 +99,7 @@ function(dun_library name)
 endfunction()
 
 dun_library(dun_base DIRS base LINK Msgpack::C Threads::Threads)
-dun_library(dun_store DIRS store store/journal store/pattern store/retention
+dun_library(dun_store DIRS store store/journal store/pattern store/retention store/sessions
             LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
 # Some builds of libxxhash can choose the processor's widest instructions when they run.
 include(CheckSymbolExists)
@@ -110,7 +110,7 @@ if(DUN_XXH_DISPATCH)
   set_source_files_properties(store/journal/journal_format.c PROPERTIES COMPILE_DEFINITIONS DUN_XXH_DISPATCH)
 endif()
 dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/peers cluster/publish
-            cluster/retention cluster/sessions cluster/swim cluster/voters cluster/vsr LINK dun_store)
+            cluster/retention cluster/swim cluster/voters cluster/vsr LINK dun_store)
 dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgConfig::OPENSSL
             PkgConfig::ZLIB ${HTTP_PARSER})
 dun_library(dun_centrifuge DIRS transport/codec/centrifuge LINK dun_codec)
@@ -119,7 +119,8 @@ dun_library(dun_hub DIRS transport/hub transport/hub/access transport/hub/bus tr
             transport/hub/log transport/hub/publish transport/source transport/status LINK dun_codec dun_cluster)
 dun_library(dun_presence DIRS transport/presence LINK dun_hub)
 dun_library(dun_protocol DIRS transport/protocol transport/protocol/admin transport/protocol/api
-            transport/protocol/centrifuge transport/protocol/events transport/protocol/mqtt LINK dun_presence dun_centrifuge dun_health)
+            transport/protocol/centrifuge transport/protocol/events transport/protocol/mqtt
+            LINK dun_presence dun_centrifuge dun_health)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS transport/protocol/api/openapi.json)
 file(READ transport/protocol/api/openapi.json openapi HEX)
 string(REGEX REPLACE "(..)" "0x\\1," openapi ${openapi})

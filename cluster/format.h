@@ -28,6 +28,7 @@ enum format {
     FORMAT_STORE_RECORDS, /* see store_allow_new_formats() */
     FORMAT_CHOSEN,        /* wire_frame.chosen */
     FORMAT_DELETIONS,     /* see store/deletion.h */
+    FORMAT_SESSIONS,      /* see store/sessions/, and store/envelope.h */
     FORMATS
 };
 

@@ -3,6 +3,7 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
+#include "store/sessions/clean.h"
 
 enum {
     MOVE_TICK_MS = 100, /* how often we check if groups that we lead need another primary */
@@ -220,6 +221,24 @@ static void move_tick(struct node *n)
     }
 }
 
+static bool peer_is_alive(const void *swim, const char *name, uint64_t boot)
+{
+    struct swim_member m;
+    return swim_find(swim, name, &m) && gossip_is_live(&m) && m.boot == boot;
+}
+
+/* Returns the operation that the sessions of @group need next, or NULL. */
+static struct dun_blob *clean_sessions(struct node *n, uint32_t group)
+{
+    const struct sessions_judge judge = {
+        .is_alive = peer_is_alive, .ctx = n->peers.swim, .now_ms = groups_stamp(&n->groups)};
+    struct dun_buf *op = local_scratch(&n->local);
+    /* A primary that is cut off takes all others for dead. */
+    if (!n->peers.hears_majority || !store_sessions_clean(n->local.config.store, group, &judge, op))
+        return NULL;
+    return dun_blob_copy(op->data, op->len);
+}
+
 /* Proposes up to @max DROP operations, and returns their number. The group stays due until a pass has
  * reached its end, so the cleanup keeps pace with any rate of new channels. */
 static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
@@ -232,7 +251,7 @@ static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
         return 0;
     uint32_t room = n->groups.shared.max_inflight - (uint32_t)inflight;
     if (max > room) max = room;
-    struct dun_blob *drops[DROPS_MAX * EXPIRIES_PER_DROP];
+    struct dun_blob *drops[DROPS_MAX * EXPIRIES_PER_DROP + 1];
     struct store_idle pass;
     struct store_op op;
     uint32_t count = 0;
@@ -246,6 +265,10 @@ static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
         more = count == room || work == max * EXPIRIES_PER_DROP;
         if (more) break;
         drops[count++] = local_encode(&n->local, &op);
+    }
+    if (count < room && (drops[count] = clean_sessions(n, group)) != NULL) {
+        count++;
+        more = true;
     }
     for (uint32_t i = 0; i < count; i++) {
         if (e == DUN_OK) e = vsr_submit(v, drops[i]);

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
+#include "store/sessions/table.h"
 #include "store/tree.h"
 
 static void check_parked(const struct store_group *g)
@@ -90,6 +91,7 @@ void store_check(const struct store *s, uint32_t group)
     DUN_ASSERT(indexed == tree_index_check(&g->tree));
     DUN_ASSERT(marks == g->marks);
     store_values_check(&g->values);
+    session_table_check(g->sessions);
     check_parked(g);
     check_keys(g);
     store_origins_check(g->origins, g->clock_ms);

@@ -2,7 +2,8 @@
  * A deletion is a publish with the tags below. So logs, copies, files and edges carry it like any other
  * message. No publisher can give those tags, because an object that was parsed ends with its brace.
  * (1) If the channel has a value, the deletion ends it and gets an offset. Otherwise nothing happens,
- *     and the result is that of a duplicate without a position.
+ *     and the result is that of a duplicate without a position. But one with an envelope is a client's
+ *     message, and always gets an offset.
  * (2) A value with STORE_TTL_ANNOUNCED does not expire by itself. The group's primary proposes a deletion
  *     for it, which has no request, and takes effect only if the channel's value is due by then.
  * (3) A tree's channel remembers that a deletion has left its history, so a round can still tell of it.
@@ -10,7 +11,7 @@
 #ifndef DUN_STORE_DELETION_H
 #define DUN_STORE_DELETION_H
 
-#include "store/msg.h"
+#include "store/envelope.h"
 
 #define STORE_DELETION_TAGS "{\"deleted\":\"true\"} "
 /* In a deletion that goes to a feed, this tag has the number of the partition that holds the value. */
@@ -22,7 +23,8 @@
 
 static inline bool store_tags_delete(struct dun_slice tags)
 {
-    return dun_slice_eq(tags, dun_slice(STORE_DELETION_TAGS, sizeof STORE_DELETION_TAGS - 1));
+    return dun_slice_starts(tags, STORE_DELETION_TAGS) &&
+           store_tags_text(tags).len == sizeof STORE_DELETION_TAGS - 1;
 }
 
 static inline bool store_msg_deletes(const struct store_msg *m)

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mp.h"
 #include "store/record.h"
+#include "store/sessions/table.h"
 
 static void write_parked(struct dun_buf *b, const struct store_group *g)
 {
@@ -49,7 +50,7 @@ uint64_t store_digest(const struct store *s, uint32_t group)
         store_origin_write(o, &b);
         origins = store_fixed_hash(dun_buf_view(&b));
     }
-    origins += g->origins->born_min;
+    origins += g->origins->born_min + session_table_digest(g->sessions);
     for (const struct store_value *v = NULL; (v = store_values_next(&g->values, v)) != NULL;) {
         b.len = 0;
         mp_write_uint(&b, channels); /* a chain, because their order decides which expires first */

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "store/pattern.h"
 #include "store/retention/retention.h"
+#include "store/sessions/table.h"
 #include "store/tree.h"
 
 #include <sodium.h>
@@ -36,6 +37,7 @@ void store_group_deinit(struct store_group *g)
     dun_map_deinit(&g->blocks.map);
     store_versions_clear(&g->versions);
     store_values_deinit(&g->values);
+    session_table_destroy(g->sessions);
     store_parked_deinit(&g->parked);
     store_holds_deinit(&g->holds);
     store_forgotten_deinit(&g->forgotten);
@@ -64,16 +66,17 @@ void store_group_move(struct store_group *to, struct store_group *from)
 struct store_use store_group_use(const struct store_group *g)
 {
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
+    uint64_t state_bytes = g->values.bytes + (g->sessions != NULL ? g->sessions->bytes : 0);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
     return (struct store_use){.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
                                        key_bytes + store_versions_bytes(&g->versions) +
-                                       g->values.bytes + tree_blocks_bytes(&g->blocks),
+                                       state_bytes + tree_blocks_bytes(&g->blocks),
                               .messages = g->messages,
                               .channels = g->channels.count - g->marks,
                               .keys = g->keys.map.count,
                               .key_bytes = key_bytes,
                               .values = g->values.map.count,
-                              .value_bytes = g->values.bytes,
+                              .value_bytes = state_bytes,
                               .parked_bytes = g->parked.bytes};
 }
 

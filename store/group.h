@@ -53,11 +53,12 @@ struct store_group {
     struct store_idempotency keys;
     struct store_versions versions;
     struct store_values values;
-    struct tree_index tree;    /* the channels of trees, which are in `channels` too */
-    struct tree_blocks blocks; /* their messages */
-    uint32_t marks;            /* the part of `channels` that are marks (tree.h) */
-    uint64_t generation;       /* how often another group has taken this place */
-    struct dun_buf intent;     /* of the last INTENT */
+    struct session_table *sessions; /* NULL until the first command for it */
+    struct tree_index tree;         /* the channels of trees, which are in `channels` too */
+    struct tree_blocks blocks;      /* their messages */
+    uint32_t marks;                 /* the part of `channels` that are marks (tree.h) */
+    uint64_t generation;            /* how often another group has taken this place */
+    struct dun_buf intent;          /* of the last INTENT */
     struct store_request *requests[DUN_VOTERS_MAX]; /* by voter index; NULL until heard of */
     struct store_origins *origins;                  /* requests by id */
     struct store_share *shares;                     /* [STORE_SHARES], by namespace */
@@ -99,6 +100,8 @@ struct store {
     uint64_t evicted, evicted_last, expired;
     uint64_t key_window_ms;     /* a primary drops older keys; see store_fit_keys() */
     struct store_msg *last;     /* keeps the last result's message alive */
+    struct store_msg **derived; /* likewise; see store_result */
+    uint32_t derived_count, derived_cap;
     struct dun_list asides;     /* the groups that are being built from streams */
     struct dun_slist discarded; /* groups that are being freed; see store_group_discard() */
     struct store_cache *cache;  /* see cache.h */

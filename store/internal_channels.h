@@ -4,7 +4,7 @@
 #ifndef DUN_STORE_INTERNAL_CHANNELS_H
 #define DUN_STORE_INTERNAL_CHANNELS_H
 
-#include "base/slice.h"
+#include "store/pattern.h"
 
 /* A publish that proves a log to be current; see transport/source/replicated.h. Its data may
  * ask for holds (holds.h). */
@@ -25,6 +25,18 @@
 
 /* The namespace of the keys for TLS session tickets; see transport/loop/tickets.c. */
 #define STORE_TLS_NAMESPACE "~tls"
+
+/* Below the root of a tree, the channels of sessions/command.h begin with this. No wildcard matches the
+ * '$', and no client can name the next byte, which is not UTF-8. */
+#define STORE_SESSION_BRANCH "$\xff/"
+
+static inline bool store_is_session_channel(struct dun_slice channel)
+{
+    size_t root_len = pattern_root_len(channel);
+    return root_len != 0 &&
+           dun_slice_starts(dun_slice(channel.data + root_len, channel.len - root_len),
+                            STORE_SESSION_BRANCH);
+}
 
 enum { STORE_INTERNAL_NAME_MAX = 32 };
 
@@ -49,6 +61,9 @@ static inline const struct store_internal_channel *store_internal_channel(struct
         /* Ticket keys on a disk would let its reader decrypt recorded sessions. */
         {STORE_TLS_NAMESPACE ":", .may_persist = false, .may_forward = true},
     };
+    static const struct store_internal_channel in_tree = {"@", .may_persist = true,
+                                                          .may_forward = true};
+    if (store_is_session_channel(channel)) return &in_tree;
     if (channel.len == 0 || channel.data[0] != '~') return NULL;
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
         size_t n = strlen(table[i].prefix);

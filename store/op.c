@@ -1,5 +1,6 @@
 /* store/op.c: see the header. Per type, after the four common elements:
- *   PUBLISH  by id: unanswered, born; channel, key, data, tags, info; unless it is plain, also
+ *   PUBLISH  by id: unanswered, born; channel, key, data, tags, info; with a fence, also
+ *            [connection, number, boot, has commands, state full]; unless it is plain, also
  *            skip, version, its epoch; if it is kept as a value, also state full, lifetime
  *   DROP     until, keys before, [channel, ...]
  *   EPOCH    epoch
@@ -24,7 +25,8 @@ enum {
     OP_BY_ID_ELEMENTS = 2,
     OP_SEAL_ELEMENTS = 7,
     OP_MEMBER_ELEMENTS = 3,
-    OP_ELEMENTS_MAX = 16,
+    OP_FENCE_ELEMENTS = 5,
+    OP_ELEMENTS_MAX = 17,
     OP_HEAD_MAX = 64, /* tags and integers of the longest head */
 };
 
@@ -67,7 +69,17 @@ static uint32_t publish_elements(const struct store_op *op)
 {
     const struct store_publish_options *o = &op->publish.options;
     return plain_publish_elements(op) + (store_publish_is_plain(o) ? 0 : OP_OPTIONS_ELEMENTS) +
-           (o->keep ? OP_VALUE_ELEMENTS : 0);
+           (o->keep ? OP_VALUE_ELEMENTS : 0) + store_fence_is_set(&o->fence);
+}
+
+static void encode_fence(const struct store_fence *f, struct dun_buf *out)
+{
+    mp_write_array(out, OP_FENCE_ELEMENTS);
+    mp_write_uint(out, f->conn);
+    mp_write_uint(out, f->number);
+    mp_write_uint(out, f->boot);
+    mp_write_bool(out, f->has_commands);
+    mp_write_bool(out, f->state_full);
 }
 
 static void encode_publish(const struct store_op *op, struct dun_buf *out)
@@ -85,6 +97,7 @@ static void encode_publish(const struct store_op *op, struct dun_buf *out)
     mp_write_bytes(out, op->publish.data);
     mp_write_bytes(out, op->publish.tags);
     mp_write_bytes(out, op->publish.info);
+    if (store_fence_is_set(&o->fence)) encode_fence(&o->fence, out);
     if (store_publish_is_plain(o)) return;
     mp_write_uint(out, o->skip_history);
     mp_write_uint(out, o->version);
@@ -144,6 +157,19 @@ static struct dun_slice take(struct mp_reader *r, size_t min, size_t max, dun_er
     return s;
 }
 
+static bool decode_fence(struct mp_reader *r, struct store_op *out)
+{
+    struct store_fence *f = &out->publish.options.fence;
+    uint32_t count = mp_read_array(r, OP_FENCE_ELEMENTS);
+    f->conn = mp_read_uint(r);
+    f->number = mp_read_uint(r);
+    f->boot = mp_read_uint(r);
+    f->has_commands = mp_read_bool(r);
+    f->state_full = mp_read_bool(r);
+    return count == OP_FENCE_ELEMENTS && store_fence_is_set(f) &&
+           pattern_in_tree(out->publish.channel);
+}
+
 static dun_err decode_publish(struct mp_reader *r, uint32_t elements, struct store_op *out)
 {
     dun_err e = DUN_OK;
@@ -161,11 +187,16 @@ static dun_err decode_publish(struct mp_reader *r, uint32_t elements, struct sto
     struct store_publish_options *o = &out->publish.options;
     *o = (struct store_publish_options){0};
     if (elements <= plain_publish_elements(out)) return e;
+    uint32_t more = elements - plain_publish_elements(out);
+    if (more != OP_OPTIONS_ELEMENTS && more != OP_OPTIONS_ELEMENTS + OP_VALUE_ELEMENTS) {
+        if (!decode_fence(r, out)) return DUN_E_MALFORMED;
+        if (--more == 0) return e;
+    }
     uint64_t skip = mp_read_uint(r);
     o->skip_history = skip != 0;
     o->version = mp_read_uint(r);
     o->version_epoch = mp_read_uint(r);
-    o->keep = elements > plain_publish_elements(out) + OP_OPTIONS_ELEMENTS;
+    o->keep = more > OP_OPTIONS_ELEMENTS;
     if (o->keep) {
         o->state_full = mp_read_bool(r);
         o->value_ttl_ms = mp_read_uint(r);

@@ -27,7 +27,23 @@ enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 
 #define STORE_BORN_MS_MAX ((uint64_t)INT64_MAX)
 
+/* Ties a publish in a tree to the connection of a session; see sessions/apply.h. All zeros: it has none. */
+struct store_fence {
+    uint64_t conn;
+    uint64_t
+        number;    /* counts the connection's publishes and commands; 0 only with `has_commands` */
+    uint64_t boot; /* with `has_commands`: of the origin, which sets it */
+    bool has_commands; /* the data is for the table of sessions, and is not published */
+    bool state_full;   /* the sessions must not grow; the origin decides */
+};
+
+static inline bool store_fence_is_set(const struct store_fence *f)
+{
+    return f->number != 0 || f->has_commands;
+}
+
 struct store_publish_options {
+    struct store_fence fence;
     bool skip_history; /* it goes to subscribers, but gets no position and is not retained */
     /* The message becomes the channel's last value; see values.h. Outside trees, any other message with
      * a position ends that value. Not with skip_history. */

@@ -43,6 +43,8 @@ struct log_range {
      * then complete up to its position.seq, which may be below `last`. A page with epoch 0 means
      * "ask again". Do not combine this with `newest`. */
     bool from_source;
+    /* With `from_source`, in a tree: a page with a loss also has the messages that are left. */
+    bool survivors;
     bool sparse;                 /* as log_source.sparse; the source sets this in fetch() */
     enum log_round round;        /* only with `from_source` */
     struct dun_slice after_name; /* the round goes on after this channel; borrowed */

@@ -12,6 +12,8 @@
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
 #include "store/rules.h"
+#include "store/sessions/apply.h"
+#include "store/sessions/table.h"
 #include "store/tree.h"
 #include "store/tree_rules.h"
 
@@ -79,10 +81,18 @@ dun_err store_create(struct store **out, const struct store_config *c)
     return DUN_OK;
 }
 
+static void release_derived(struct store *s)
+{
+    while (s->derived_count != 0)
+        store_msg_unref(s->derived[--s->derived_count]);
+}
+
 void store_destroy(struct store *s)
 {
     if (s == NULL) return;
     store_msg_unref(s->last);
+    release_derived(s);
+    dun_free(s->derived);
     for (uint32_t i = 0; i < s->group_count; i++)
         store_group_deinit(&s->groups[i]);
     while (!dun_slist_empty(&s->discarded))
@@ -217,7 +227,7 @@ static void expire_values(struct store_group *g, uint32_t max)
 static bool deletes_nothing(const struct store_group *g, const struct store_channel *c,
                             const struct store_op *op)
 {
-    if (!store_tags_delete(op->publish.tags)) return false;
+    if (!dun_slice_is(op->publish.tags, STORE_DELETION_TAGS)) return false;
     return c == NULL || !c->valued ||
            (op->request == 0 &&
             !rules_expiry_takes_effect(store_value_is_due(&g->values, c, g->clock_ms)));
@@ -263,11 +273,44 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
     out->epoch = store_group_channel_epoch(g, c);
 }
 
+static void apply_commands(struct store *s, struct store_group *g, const struct store_op *op,
+                           struct store_result *out)
+{
+    struct dun_buf publishes = {0};
+    sessions_apply(s, g, op, out, &publishes);
+    for (struct mp_reader r = mp_reader(dun_buf_view(&publishes)); !mp_at_end(&r);) {
+        struct store_op derived;
+        struct store_result result = {0};
+        dun_err e = store_op_decode(mp_read_bytes(&r, DUN_OP_MAX), &derived);
+        DUN_ASSERT(e == DUN_OK);
+        publish_to_log(s, g, &derived, NULL, &result);
+        if (result.msg == NULL) continue;
+        if (s->derived_count == s->derived_cap) {
+            s->derived_cap = 2 * s->derived_cap + 4;
+            s->derived = dun_realloc(s->derived, s->derived_cap * sizeof(struct store_msg *));
+        }
+        s->derived[s->derived_count++] = s->last;
+        s->last = NULL;
+    }
+    out->derived = s->derived;
+    out->derived_count = s->derived_count;
+    dun_buf_deinit(&publishes);
+}
+
 static void apply_publish(struct store *s, struct store_group *g, const struct store_op *op,
                           struct dun_blob *body, struct store_result *out)
 {
     struct dun_slice name = op->publish.channel, key = op->publish.key;
+    const struct store_fence *fence = &op->publish.options.fence;
     struct store_key_id id;
+    if (!sessions_admit(g, fence)) {
+        out->err = DUN_E_CONFLICT;
+        return;
+    }
+    if (fence->has_commands) {
+        apply_commands(s, g, op, out);
+        return;
+    }
     if (dun_slice_starts(name, STORE_BARRIER_PREFIX)) store_holds_apply(g, op->publish.data);
     if (key.len != 0) {
         id = store_key_id(name, key);
@@ -393,6 +436,7 @@ static void apply_decoded(struct store *s, struct store_group *g, uint64_t time_
                                  .request = op->request};
     store_msg_unref(s->last);
     s->last = NULL;
+    release_derived(s);
     g->op++;
     if (g->clock_ms < time_ms) g->clock_ms = time_ms;
     store_idempotency_expire(&g->keys, g->clock_ms, EXPIRE_MAX);
@@ -596,6 +640,8 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .expired = s->expired};
     out->over_bytes = store_over_bytes(s);
     find_fullest_tree(s, out);
+    for (const struct store_group *g = s->groups; g < s->groups + s->replicated_count; g++)
+        if (g->sessions != NULL) out->sessions += g->sessions->by_conn.count;
 }
 
 static uint64_t reach_ms(const struct store *s, uint32_t ns)

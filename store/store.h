@@ -79,6 +79,7 @@ struct store_result {
     enum store_op_type type;
     dun_err err; /* DUN_OK; DUN_E_FULL: a table of the group is at its limit, nothing published, nor
                   * will be by a repeat; DUN_E_STATE_FULL: likewise, by the option state_full;
+                  * DUN_E_CONFLICT: its fence refuses it (sessions/apply.h);
                   * DUN_E_STALE: repeat of a request that was published;
                   * DUN_E_TIMEOUT: a request by id, not applied now, whose outcome is unknown */
     bool duplicate; /* the idempotency key was known: seq and epoch of the first publish */
@@ -88,6 +89,9 @@ struct store_result {
     bool resync; /* epochs of channels may have changed: all subscribers must check */
     uint64_t seq, epoch;
     struct store_msg *msg; /* new message, borrowed until the next writer call; NULL if none */
+    /* The wills and notices that commands for sessions have published, in order; borrowed likewise. */
+    struct store_msg *const *derived;
+    uint32_t derived_count;
 };
 
 /* Applies one committed operation. Deterministic: depends on (group state, @time_ms, @op) only.
@@ -230,6 +234,7 @@ uint64_t store_digest(const struct store *s, uint32_t group);
 struct store_stats {
     uint64_t channels, messages, bytes, keys, key_bytes;
     uint64_t values, state_bytes, state_bytes_max; /* last values, what they take, state_memory */
+    uint64_t sessions;                             /* of MQTT clients; they count in state_bytes */
     uint64_t key_window_ms;                        /* keys are remembered for this long */
     uint64_t evicted, expired;                     /* messages so far, by memory and by age */
     uint64_t evicted_last; /* the part of `evicted` from namespaces with that option */

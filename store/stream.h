@@ -21,6 +21,7 @@
  *   BY_ID    as in origins.h, longest idle first
  *   INTENT   [bytes]    only if the group has applied one
  *   SKIPS    [operation, ...]    only if the group has had any; see skips.h
+ *   SESSION  as in sessions/table_stream.c
  *   VALUE    [channel, epoch, lifetime, data, tags, info, (seq, time)]         as in values.h
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info, (previous seq)]     the tables
@@ -48,7 +49,8 @@ enum store_record {
     STORE_RECORD_INTENT,
     STORE_RECORD_VALUE,
     STORE_RECORD_HOLDS,
-    STORE_RECORD_SKIPS
+    STORE_RECORD_SKIPS,
+    STORE_RECORD_SESSION
 };
 
 /* The operations that were applied to the group since the stream began. */

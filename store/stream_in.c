@@ -6,6 +6,7 @@
 #include "store/record.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
+#include "store/sessions/table.h"
 #include "store/tree.h"
 
 enum { HEAD_ELEMENTS = 6 };
@@ -111,7 +112,7 @@ static const uint8_t ranks[] = {
     [STORE_RECORD_KEY] = 4,   [STORE_RECORD_CHANNEL] = 5,  [STORE_RECORD_BORN_MIN] = 6,
     [STORE_RECORD_BY_ID] = 7, [STORE_RECORD_INTENT] = 8,   [STORE_RECORD_VALUE] = 9,
     [STORE_RECORD_OP] = 10,   [STORE_RECORD_MESSAGE] = 10, [STORE_RECORD_END] = 11,
-    [STORE_RECORD_HOLDS] = 2, [STORE_RECORD_SKIPS] = 8,
+    [STORE_RECORD_HOLDS] = 2, [STORE_RECORD_SKIPS] = 8,    [STORE_RECORD_SESSION] = 8,
 };
 
 static bool in_order(uint64_t last, uint64_t type)
@@ -133,6 +134,9 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
     case STORE_RECORD_SLOT: return store_read_slot(r, g, &in->next_slot);
     case STORE_RECORD_HOLDS: return store_read_holds(r, g) ? DUN_OK : DUN_E_MALFORMED;
     case STORE_RECORD_SKIPS: return store_read_skips(r, g) ? DUN_OK : DUN_E_MALFORMED;
+    case STORE_RECORD_SESSION:
+        if (g->sessions == NULL) g->sessions = session_table_create(in->store->hash_key);
+        return session_read(r, g->sessions) ? DUN_OK : DUN_E_MALFORMED;
     case STORE_RECORD_ORIGIN: return store_read_origin(r, g);
     case STORE_RECORD_KEY:
         if (g->keys.map.count >= DUN_IDEMPOTENCY_PER_GROUP_MAX) return DUN_E_TOO_BIG;

@@ -5,7 +5,8 @@
 #include "base/assert.h"
 #include "store/record.h"
 #include "store/retention/retention.h"
-#include "store/rules.h"
+#include "store/sessions/rules.h"
+#include "store/sessions/table.h"
 
 enum { CHUNK_SPARE = 4096 }; /* for the record that fills a chunk, so that most need no realloc */
 
@@ -107,6 +108,13 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
     mp_write_bytes(b, dun_buf_view(&g->intent));
 }
 
+static void write_sessions(struct store_stream_out *o, const struct session_table *t)
+{
+    if (t == NULL || !rules_snapshot_has_sessions()) return;
+    DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn)
+        session_write(table_record(o, STORE_RECORD_SESSION), r);
+}
+
 static void hold_values(struct store_stream_out *o, const struct store_values *t)
 {
     if (t->map.count == 0 || !rules_snapshot_has_values()) return;
@@ -123,6 +131,7 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     write_tables(o, &s->groups[group], op);
     if (s->new_formats && s->groups[group].skips != NULL && rules_snapshot_has_skips())
         store_write_skips(table_record(o, STORE_RECORD_SKIPS), &s->groups[group]);
+    write_sessions(o, s->groups[group].sessions);
     hold_values(o, &s->groups[group].values);
     store_walk_begin(&o->walk, &s->groups[group], s->namespace_count);
     return o;

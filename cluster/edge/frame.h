@@ -114,7 +114,8 @@ enum edge_flag {
      * epoch is over, and not just another partition's. Release 0.3.0 neither sets nor reads that. */
     EDGE_FLAG_PARTIAL = 1 << 19,
     EDGE_FLAG_ABSENT = 1 << 20,
-    EDGE_FLAG_FORGOTTEN = 1 << 21
+    EDGE_FLAG_FORGOTTEN = 1 << 21,
+    EDGE_FLAG_SURVIVORS = 1 << 22 /* in a READ; only the clients of FORMAT_SESSIONS ask for it */
 };
 
 /* A POSITION with this id is for all cursors in the trees of the group `last`: the edge has their

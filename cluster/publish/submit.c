@@ -156,6 +156,9 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
         return DUN_E_TOO_BIG;
     if (!route->accepts || submits->closed) return DUN_E_UNREADY;
     if (store_tags_delete(ev->submit.tags) && !knows_deletions(submits)) return DUN_E_VERSION;
+    if (store_fence_is_set(&ev->submit.options.fence) &&
+        !format_is_allowed(FORMAT_SESSIONS, groups_level(submits->groups)))
+        return DUN_E_VERSION;
     if (submits->count >= DUN_PENDING_MAX || submits->bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
@@ -201,6 +204,9 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
     op.publish.info = ev->submit.info;
     op.publish.options = ev->submit.options;
     op.publish.options.state_full = op.publish.options.keep && route.state_full;
+    op.publish.options.fence.state_full = route.state_full;
+    if (op.publish.options.fence.has_commands)
+        op.publish.options.fence.boot = submits->local->config.boot;
     if (op.publish.options.value_ttl_ms > STORE_TTL_ANNOUNCED && !knows_deletions(submits))
         op.publish.options.value_ttl_ms -= STORE_TTL_ANNOUNCED;
     if (q->next - q->first == q->capacity) queue_grow(q);

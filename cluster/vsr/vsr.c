@@ -212,6 +212,8 @@ void vsr_commit_to(struct vsr *v, uint64_t op)
         else
             store_apply(v->shared->store, v->group, e->time_ms, e->op, &r);
         v->shared->ops_committed++;
+        for (uint32_t i = 0; i < r.derived_count; i++)
+            add_applied(v, &(struct store_result){.type = r.type, .msg = r.derived[i]});
         add_applied(v, &r);
         if (r.type == STORE_OP_SEAL) vsr_seal_applied(v, e->op);
     }

@@ -221,7 +221,7 @@ static void note_loss(struct tree_walk *w, const struct store_channel *c)
     /* A channel that has all its own messages can only have the loss of a mark above it. */
     w->result.forgotten =
         tree_is_mark(c) || (c->count != 0 && store_channel_at(c, 0)->prev_guessed);
-    clear_found(&w->page);
+    if (!w->range.survivors) clear_found(&w->page);
 }
 
 static void begin_losses(struct tree_walk *w)

@@ -7,7 +7,7 @@
  * order of its offsets, which is quick for a wide one. A third search then looks for losses.
  * (1) A page has either a loss or messages. It has a loss if any matching channel, or any mark that may
  *     hide one, has lost a message after range.after. Otherwise a reader could pass the loss, change
- *     peers, and never be told.
+ *     peers, and never be told. Only a reader that asks for log_range.survivors gets both.
  * (2) What is lost stays lost, so the last search vouches for what the others have found.
  * (3) A mark comes after the channels below it. So a search cannot miss both a channel that is dropped
  *     meanwhile, and its mark. */

@@ -3,6 +3,7 @@
 
 #include "cmd/args.h"
 #include "cmd/dunlin/saved_output.h"
+#include "store/envelope.h"
 #include "store/internal_channels.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
@@ -33,7 +34,7 @@ static void add_line(struct lines *to, const struct store_msg *m)
     } else {
         json_obj_raw(&o, "data", m->data);
     }
-    json_obj_raw(&o, "tags", store_msg_tags(m));
+    json_obj_raw(&o, "tags", store_tags_text(store_msg_tags(m)));
     json_obj_end(&o);
     dun_buf_byte(&to->text, '\n');
     to->count++;

@@ -1,0 +1,22 @@
+/* store/envelope.h: bytes that a client protocol keeps with a message, and that other protocols do not show.
+ * They follow the message's tags, after a NUL. So logs, copies, files and edges carry them unchanged, and
+ * no publisher can forge them, because JSON has no NUL. They need FORMAT_SESSIONS (cluster/format.h). */
+#ifndef DUN_STORE_ENVELOPE_H
+#define DUN_STORE_ENVELOPE_H
+
+#include "store/msg.h"
+
+/* Returns the JSON part of @tags, which may be empty. */
+static inline struct dun_slice store_tags_text(struct dun_slice tags)
+{
+    return tags.len == 0 ? tags : dun_slice_take(&tags, '\0');
+}
+
+static inline struct dun_slice store_msg_envelope(const struct store_msg *m)
+{
+    struct dun_slice rest = store_msg_tags(m);
+    (void)dun_slice_take(&rest, '\0');
+    return rest;
+}
+
+#endif

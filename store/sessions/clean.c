@@ -1,0 +1,66 @@
+/* store/sessions/clean.c: see the header. */
+#include "store/sessions/clean.h"
+
+#include "store/group.h"
+#include "store/sessions/table.h"
+
+enum {
+    BREAK_MS = 2500, /* after such a break between two calls, the grace begins again */
+    /* One operation ends so many connections, or fewer if their wills have so many bytes. */
+    ENDS_MAX = 256,
+    WILL_BYTES_MAX = 256 << 10
+};
+
+static const struct session_owner *find_gone(struct session_table *t,
+                                             const struct sessions_judge *j)
+{
+    const struct session_owner *gone = NULL;
+    bool after_break = j->now_ms - t->judged_ms > BREAK_MS;
+    t->judged_ms = j->now_ms;
+    DUN_MAP_EACH (o, &t->owners, struct session_owner, node) {
+        if (after_break || o->alive_ms == 0 || j->is_alive(j->ctx, o->peer, o->boot))
+            o->alive_ms = j->now_ms;
+        if (o->retired || j->now_ms - o->alive_ms >= SESSIONS_GRACE_MS) gone = o;
+    }
+    return gone;
+}
+
+/* Returns one of the records that the commands name. */
+static const struct session_record *end_connections(const struct session_owner *o,
+                                                    struct dun_buf *commands)
+{
+    const struct session_record *last = NULL;
+    size_t count = 0, bytes = 0;
+    session_entry_write(commands,
+                        &(struct session_entry){.type = SESSION_RETIRE, .worker = o->worker});
+    DUN_LIST_EACH (r, &o->records, const struct session_record, in_owner) {
+        struct session_entry end = {
+            .type = SESSION_DETACH, .conn = r->by_conn.hash, .flags = SESSION_WITH_WILL};
+        session_entry_write(commands, &end);
+        last = r;
+        bytes += dun_blob_text(r->will).len;
+        if (++count == ENDS_MAX || bytes >= WILL_BYTES_MAX) break;
+    }
+    return last;
+}
+
+bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions_judge *judge,
+                          struct dun_buf *op)
+{
+    struct session_table *t = s->groups[group].sessions;
+    if (t == NULL) return false;
+    struct dun_buf commands = {0};
+    const struct session_owner *gone = find_gone(t, judge);
+    const struct session_record *named = gone != NULL ? end_connections(gone, &commands) : NULL;
+    if (named == NULL) return false;
+
+    char name[DUN_CHANNEL_MAX];
+    struct store_op publish = {
+        .type = STORE_OP_PUBLISH,
+        .publish = {.channel = session_channel(session_key_of(named).root, 0, name),
+                    .data = dun_buf_view(&commands),
+                    .options.fence.has_commands = true}};
+    store_op_encode(&publish, op);
+    dun_buf_deinit(&commands);
+    return true;
+}

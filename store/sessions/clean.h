@@ -1,0 +1,22 @@
+/* store/sessions/clean.h: finds the sessions that a group's primary has to clean up.
+ * A dead peer cannot end its connections, so the primary does, and that publishes their wills. A wrong
+ * suspicion costs those wills and a reconnect, but nothing else, because of the fence (apply.h). */
+#ifndef DUN_STORE_SESSIONS_CLEAN_H
+#define DUN_STORE_SESSIONS_CLEAN_H
+
+#include "store/store.h"
+
+enum { SESSIONS_GRACE_MS = 5000 /* for which a peer must have been gone */ };
+
+struct sessions_judge {
+    bool (*is_alive)(const void *ctx, const char *peer, uint64_t boot);
+    const void *ctx;
+    uint64_t now_ms; /* monotonic, and not 0 */
+};
+
+/* Appends an operation to the empty @op, or returns false if nothing is due. Call it at least once a second
+ * while this peer leads @group and hears a majority, and again once the operation is applied. */
+bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions_judge *judge,
+                          struct dun_buf *op);
+
+#endif

@@ -1,0 +1,58 @@
+/* store/sessions/command.c: see the header. */
+#include "store/sessions/command.h"
+
+#include "base/assert.h"
+#include "store/internal_channels.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { NUMBERS_MAX = 6, TEXTS_MAX = 4 };
+
+#define AT(member) offsetof(struct session_entry, member)
+/* Each list ends at its first 0, which is the offset of no field but the type. */
+static const struct fields {
+    uint8_t numbers[NUMBERS_MAX], texts[TEXTS_MAX];
+} fields[SESSION_ENTRY_TYPES] = {
+    [SESSION_ATTACH] = {{AT(worker)}, {AT(peer), AT(user), AT(client), AT(will)}},
+    [SESSION_DETACH] = {{AT(conn), AT(flags)}, {0}},
+    [SESSION_RETIRE] = {{AT(worker)}, {0}},
+    [SESSION_TAKEN_OVER] = {{AT(conn)}, {0}},
+};
+#undef AT
+
+void session_entry_write(struct dun_buf *b, const struct session_entry *e)
+{
+    const struct fields *f = &fields[e->type];
+    const char *base = (const char *)e;
+    mp_write_uint(b, e->type);
+    for (size_t i = 0; i < NUMBERS_MAX && f->numbers[i] != 0; i++)
+        mp_write_uint(b, *(const uint64_t *)(base + f->numbers[i]));
+    for (size_t i = 0; i < TEXTS_MAX && f->texts[i] != 0; i++)
+        mp_write_bytes(b, *(const struct dun_slice *)(base + f->texts[i]));
+}
+
+bool session_entry_read(struct mp_reader *r, struct session_entry *out)
+{
+    if (mp_at_end(r)) return false;
+    uint64_t type = mp_read_uint(r);
+    r->failed |= type == 0 || type >= SESSION_ENTRY_TYPES;
+    if (r->failed) return false;
+    const struct fields *f = &fields[type];
+    char *base = (char *)out;
+    *out = (struct session_entry){.type = (enum session_entry_type)type};
+    for (size_t i = 0; i < NUMBERS_MAX && f->numbers[i] != 0; i++)
+        *(uint64_t *)(base + f->numbers[i]) = mp_read_uint(r);
+    for (size_t i = 0; i < TEXTS_MAX && f->texts[i] != 0; i++)
+        *(struct dun_slice *)(base + f->texts[i]) = mp_read_bytes(r, DUN_PAYLOAD_MAX);
+    return mp_ok(r);
+}
+
+struct dun_slice session_channel(struct dun_slice root, uint64_t worker, char out[DUN_CHANNEL_MAX])
+{
+    DUN_ASSERT(root.len <= DUN_NAME_MAX + 1);
+    memcpy(out, root.data, root.len);
+    int n = snprintf(out + root.len, DUN_CHANNEL_MAX - root.len, "%s%" PRIx64, STORE_SESSION_BRANCH,
+                     worker);
+    return dun_slice(out, root.len + (size_t)n);
+}

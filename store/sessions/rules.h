@@ -1,0 +1,44 @@
+/* store/sessions/rules.h: the rules of sessions that the guarantees rest on; see store/rules.h. */
+#ifndef DUN_STORE_SESSIONS_RULES_H
+#define DUN_STORE_SESSIONS_RULES_H
+
+#include "store/rules.h"
+
+/* X(constant, name, what it breaks) */
+#define SESSION_MUTATION_MAP(X)                                                        \
+    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing") \
+    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                 \
+    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer") \
+    X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
+
+#define X(constant, name, text) MUTATION_##constant,
+enum session_mutation {
+    SESSION_MUTATION_BASE = 3000,
+    SESSION_MUTATION_MAP(X) SESSION_MUTATION_END
+};
+#undef X
+
+/* Only the connection that has the session may publish, so a frozen peer overwrites nothing. */
+static inline bool rules_fence_refuses(bool unknown)
+{
+    return unknown && !DUN_MUTATE(MUTATION_NO_FENCE);
+}
+
+/* A connection's publishes count only in an unbroken run, so a repeat after a failure keeps the order. */
+static inline bool rules_number_refuses(bool skips)
+{
+    return skips && !DUN_MUTATE(MUTATION_NO_NUMBER);
+}
+
+/* A takeover itself ends the old connection, so its will cannot follow the new one's messages. */
+static inline bool rules_takeover_ends_connection(void)
+{
+    return !DUN_MUTATE(MUTATION_LATE_WILL);
+}
+
+static inline bool rules_snapshot_has_sessions(void)
+{
+    return !DUN_MUTATE(MUTATION_STREAM_DROPS_SESSIONS);
+}
+
+#endif

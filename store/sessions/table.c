@@ -1,0 +1,180 @@
+/* store/sessions/table.c: see the header. */
+#include "store/sessions/table.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "base/name.h"
+#include "store/pattern.h"
+
+#include <sodium.h>
+
+static size_t record_size(struct session_key key)
+{
+    return sizeof(struct session_record) + key.root.len + key.user.len + key.client.len;
+}
+
+/* Each record also takes about one bucket in each of two maps. */
+static uint64_t record_cost(const struct session_record *r)
+{
+    return store_heap_cost(record_size(session_key_of(r))) + 2 * sizeof(void *);
+}
+
+static uint64_t will_cost(const struct session_record *r)
+{
+    return r->will == NULL ? 0 : store_heap_cost(sizeof *r->will + r->will->len);
+}
+
+/* ---- keys ---- */
+
+bool session_key_is_valid(struct session_key key)
+{
+    return key.root.len != 0 && key.root.len == pattern_root_len(key.root) &&
+           key.root.len <= DUN_NAME_MAX + 1 && key.user.len <= UINT16_MAX && key.client.len != 0 &&
+           key.client.len <= SESSION_CLIENT_MAX;
+}
+
+struct session_key session_key_of(const struct session_record *r)
+{
+    const uint8_t *user = r->key + r->root_len;
+    return (struct session_key){dun_slice(r->key, r->root_len), dun_slice(user, r->user_len),
+                                dun_slice(user + r->user_len, r->client_len)};
+}
+
+static uint64_t hash_key(const struct session_table *t, struct session_key key)
+{
+    uint64_t user, client;
+    crypto_shorthash((unsigned char *)&user, key.user.data, key.user.len, t->hash_key);
+    crypto_shorthash((unsigned char *)&client, key.client.data, key.client.len, t->hash_key);
+    return 3 * user + client;
+}
+
+static bool has_key(const struct dun_map_node *node, const void *wanted)
+{
+    const struct session_key *a = wanted;
+    struct session_key b = session_key_of(DUN_CONTAINER(node, struct session_record, by_key));
+    return dun_slice_eq(a->client, b.client) && dun_slice_eq(a->user, b.user) &&
+           dun_slice_eq(a->root, b.root);
+}
+
+struct session_record *session_find(const struct session_table *t, struct session_key key)
+{
+    return DUN_ITEM(dun_map_find(&t->by_key, hash_key(t, key), has_key, &key),
+                    struct session_record, by_key);
+}
+
+struct session_record *session_of_conn(const struct session_table *t, uint64_t conn)
+{
+    if (t == NULL) return NULL;
+    return DUN_ITEM(dun_map_get(&t->by_conn, conn), struct session_record, by_conn);
+}
+
+/* ---- records ---- */
+
+struct session_record *session_add(struct session_table *t, struct session_key key, uint64_t conn)
+{
+    DUN_ASSERT(session_key_is_valid(key) && session_of_conn(t, conn) == NULL);
+    struct session_record *r = dun_calloc(1, record_size(key));
+    r->root_len = (uint8_t)key.root.len;
+    r->user_len = (uint16_t)key.user.len;
+    r->client_len = (uint16_t)key.client.len;
+    memcpy(r->key, key.root.data, key.root.len);
+    if (key.user.len != 0) memcpy(r->key + key.root.len, key.user.data, key.user.len);
+    memcpy(r->key + key.root.len + key.user.len, key.client.data, key.client.len);
+    dun_map_insert(&t->by_key, &r->by_key, hash_key(t, key));
+    dun_map_insert(&t->by_conn, &r->by_conn, conn);
+    t->bytes += record_cost(r);
+    return r;
+}
+
+void session_remove(struct session_table *t, struct session_record *r)
+{
+    session_leave_owner(t, r);
+    session_set_will(t, r, dun_slice("", 0));
+    dun_map_remove(&t->by_key, &r->by_key);
+    dun_map_remove(&t->by_conn, &r->by_conn);
+    t->bytes -= record_cost(r);
+    dun_free(r);
+}
+
+bool session_set_owner(struct session_table *t, struct session_record *r, uint64_t worker,
+                       uint64_t boot, struct dun_slice peer)
+{
+    DUN_ASSERT(r->owner == NULL);
+    if (!dun_name_ok(peer)) return false;
+    /* A peer may take a new boot id while its workers run. */
+    r->owner = DUN_ITEM(dun_map_get(&t->owners, worker ^ boot), struct session_owner, node);
+    if (r->owner == NULL) {
+        r->owner = dun_calloc(1, sizeof *r->owner);
+        r->owner->worker = worker;
+        r->owner->boot = boot;
+        memcpy(r->owner->peer, peer.data, peer.len);
+        dun_map_insert(&t->owners, &r->owner->node, worker ^ boot);
+    }
+    dun_list_append(&r->owner->records, &r->in_owner);
+    return true;
+}
+
+void session_leave_owner(struct session_table *t, struct session_record *r)
+{
+    if (r->owner == NULL) return;
+    dun_list_remove(&r->in_owner);
+    if (dun_list_empty(&r->owner->records)) {
+        dun_map_remove(&t->owners, &r->owner->node);
+        dun_free(r->owner);
+    }
+    r->owner = NULL;
+}
+
+bool session_will_is_valid(struct dun_slice root, struct dun_slice will)
+{
+    struct store_op op;
+    if (will.len == 0) return true;
+    return store_op_decode(will, &op) == DUN_OK && op.type == STORE_OP_PUBLISH &&
+           !store_fence_is_set(&op.publish.options.fence) &&
+           dun_slice_eq(root,
+                        dun_slice(op.publish.channel.data, pattern_root_len(op.publish.channel)));
+}
+
+void session_set_will(struct session_table *t, struct session_record *r, struct dun_slice will)
+{
+    t->bytes -= will_cost(r);
+    dun_blob_set(&r->will, will);
+    t->bytes += will_cost(r);
+}
+
+/* ---- the table ---- */
+
+struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_KEY_BYTES])
+{
+    struct session_table *t = dun_calloc(1, sizeof *t);
+    memcpy(t->hash_key, hash_key, sizeof t->hash_key);
+    return t;
+}
+
+void session_table_destroy(struct session_table *t)
+{
+    if (t == NULL) return;
+    DUN_MAP_EACH (r, &t->by_conn, struct session_record, by_conn)
+        session_remove(t, r);
+    DUN_ASSERT(t->bytes == 0 && t->owners.count == 0);
+    dun_map_deinit(&t->by_key);
+    dun_map_deinit(&t->by_conn);
+    dun_map_deinit(&t->owners);
+    dun_free(t);
+}
+
+void session_table_check(const struct session_table *t)
+{
+    uint64_t bytes = 0, owned = 0;
+    if (t == NULL) return;
+    DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
+        bytes += record_cost(r) + will_cost(r);
+        owned += r->owner != NULL;
+    }
+    DUN_MAP_EACH (o, &t->owners, const struct session_owner, node) {
+        DUN_ASSERT(!dun_list_empty(&o->records));
+        DUN_LIST_EACH (r, &o->records, const struct session_record, in_owner)
+            owned -= r->owner == o;
+    }
+    DUN_ASSERT(bytes == t->bytes && owned == 0 && t->by_key.count == t->by_conn.count);
+}
