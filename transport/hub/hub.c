@@ -33,6 +33,8 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
 
 void hub_deinit(struct hub *h)
 {
+    if (h->sessions.resident != NULL) session_deinit(h->sessions.resident);
+    dun_free(h->sessions.resident);
     DUN_ASSERT(h->sessions.count == 0);
     DUN_ASSERT(h->channels.by_name.count == 0);
     broadcast_stop(h, DUN_E_UNREADY);
@@ -120,26 +122,26 @@ static bool send_barriers(struct hub *h)
 
 bool hub_barriers(struct hub *h)
 {
+    struct session *resident = h->sessions.resident;
     hub_follow_store(h);
+    if (resident != NULL && resident->held) session_resume(resident);
     bool feature_waits = h->hooks.flush != NULL && h->hooks.flush(h);
     bool polls = feed_source_poll(&h->sources.feed, h->now_ms);
     bool more = wait_complete_synced(h);
     bool delayed = send_barriers(h);
     more |= !dun_list_empty(&h->sources.host.unsynced); /* their clients may ask again at once */
     wait_complete_all(&h->sources.host.unsynced, false, NULL);
-    return feature_waits || polls || more || delayed;
+    return feature_waits || polls || more || delayed || (resident != NULL && resident->held);
 }
 
 void hub_pace(struct hub *h)
 {
     struct pace *p = &h->pace;
     broadcast_feed(h);
-    while (hub_pace_due(h)) {
-        p->turn = pace_first(p);
+    while ((p->turn = pace_next(h)) != NULL) {
         p->turn_left = PACE_TURN;
         pace_release(p->turn);
         session_resume(p->turn);
-        p->turn = NULL;
     }
 }
 
@@ -163,8 +165,11 @@ void hub_fail_pending(struct hub *h, dun_err e)
 
 struct session *hub_dirty(struct hub *h)
 {
-    h->coalesce.written += !dun_slist_empty(&h->sessions.dirty);
-    return DUN_ITEM(dun_slist_pop(&h->sessions.dirty), struct session, in_dirty);
+    struct session *s = DUN_ITEM(dun_slist_pop(&h->sessions.dirty), struct session, in_dirty);
+    if (s == h->sessions.resident)
+        s = DUN_ITEM(dun_slist_pop(&h->sessions.dirty), struct session, in_dirty);
+    h->coalesce.written += s != NULL;
+    return s;
 }
 
 void hub_written(struct hub *h, uint64_t now_us)

@@ -22,6 +22,7 @@
 #include "base/map.h"
 #include "base/prng.h"
 #include "base/rate.h"
+#include "store/internal_channels.h"
 #include "store/pattern/tree_reader.h"
 #include "transport/codec/filter.h"
 #include "transport/hub/access/namespace.h"
@@ -219,6 +220,7 @@ struct hub_sessions {
     uint64_t unread_bytes;  /* unsent output of blocked sessions */
     uint32_t blocked_count; /* of them */
     uint32_t count;
+    struct session *resident; /* see session_create_resident() */
 };
 
 /* The sessions that have logged in; see session_settle(). */
@@ -234,7 +236,7 @@ struct hub_clients {
 /* See cursor/channel.c. */
 struct hub_channels {
     struct dun_map by_name;
-    size_t part_count;     /* of these, the parts of patterns */
+    size_t hidden_count;   /* of these; see hub_channel_is_hidden() */
     size_t reclaim_bucket; /* where hub_channel_tick() continues */
     uint64_t last_bytes;   /* of all hub_channel.last */
     uint64_t sub_count;
@@ -443,6 +445,12 @@ static inline struct dun_slice hub_channel_name(const struct hub_channel *c)
     return dun_slice(c->name, c->name_len);
 }
 
+/* Whether @c is the peer's own, so that lists and events leave it out. */
+static inline bool hub_channel_is_hidden(const struct hub_channel *c)
+{
+    return c->is_part || store_is_session_channel(hub_channel_name(c));
+}
+
 /* NULL: it has no subscriber here. */
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel);
 /* Returns the next channel of the table, or the first if @after is NULL; see dun_map_next(). */
@@ -450,7 +458,7 @@ struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *afte
 /* The channels that clients have subscribed to, which leaves out the parts of patterns. */
 static inline size_t hub_channel_count(const struct hub *h)
 {
-    return h->channels.by_name.count - h->channels.part_count;
+    return h->channels.by_name.count - h->channels.hidden_count;
 }
 /* Finds the channel, or adds it for @s. Returns NULL if an edge's budget refuses that (budget.h). */
 struct hub_channel *hub_channel(const struct session *s, struct dun_slice channel,

@@ -60,6 +60,8 @@ struct hub_encoding {
 struct protocol {
     bool client;    /* it counts as a client, and has to leave a peer that is not ready */
     bool half_open; /* a client that has closed its sending side still reads its answers */
+    uint32_t
+        new_channels; /* that a client may create in a minute by default; 0: the usual number */
     /* Works on what it can of @data[len]; returns the bytes used. May change the protocol; the new
      * one then gets the rest. */
     size_t (*input)(struct session *s, uint8_t *data, size_t len);
@@ -75,6 +77,10 @@ struct protocol {
 
     /* The request with this tag is decided. Without a history, seq is 0. */
     void (*replied)(struct session *s, uint32_t tag, const struct node_reply *r);
+
+    /* Gives a request its connection and the next running number, just before it is submitted. A failure
+     * breaks that run, so the protocol calls pace_admits() before each request. NULL: they have no fence. */
+    void (*number)(struct session *s, struct store_fence *fence);
 
     /* ---- if it subscribes; it must set s->encoding first ---- */
 
@@ -92,6 +98,13 @@ struct protocol {
      * ask more than once, or then send nothing, so count messages in precede(). It does not ask about
      * messages that no history keeps. NULL: the client always can. */
     bool (*may_send)(const struct sub *sub, const struct store_msg *m);
+    /* For messages that differ much between subscribers, in place of precede(). Adds to the output what is
+     * this subscriber's own, and returns the encoding of the shared rest. NULL: nothing follows, so the
+     * protocol has written all of @m, or skipped it. It must not end the subscription. May be NULL. */
+    const struct hub_encoding *(*begin_message)(struct sub *sub, const struct store_msg *m);
+    /* In a tree: messages after the cursor are lost, and it goes on with those that are left. The same loss
+     * may be reported again. NULL: a loss ends the subscription, by restart(). */
+    void (*passed)(struct sub *sub, const struct sub_gap *gap);
     /* Called between two messages, about once in SESSION_STRIDE bytes of output. May be NULL. */
     void (*stride)(struct session *s);
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no

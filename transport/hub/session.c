@@ -214,6 +214,15 @@ void session_init(struct session *s, struct hub *h, const struct protocol *first
     session_arm(s, session_now_s(h) + h->options->stale_s);
 }
 
+struct session *session_create_resident(struct hub *h, const struct protocol *proto, void *state)
+{
+    DUN_ASSERT(h->sessions.resident == NULL && !proto->client);
+    struct session *s = h->sessions.resident = dun_malloc(sizeof *s);
+    session_init(s, h, proto);
+    s->state = state;
+    return s;
+}
+
 static void leave_protocol(struct session *s)
 {
     if (s->proto->deinit != NULL) s->proto->deinit(s);

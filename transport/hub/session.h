@@ -139,6 +139,10 @@ void session_init(struct session *s, struct hub *h, const struct protocol *first
 /* Goes on with another protocol, which owns @state. */
 void session_become(struct session *s, const struct protocol *proto, void *state);
 void session_deinit(struct session *s);
+/* Creates hub.sessions.resident: a session without a connection, for the work of a protocol that outlives its
+ * connections. It may subscribe and publish, but has no output. After session_wake(), its input() is called
+ * with no bytes at the end of the turn. It ends with the hub. */
+struct session *session_create_resident(struct hub *h, const struct protocol *proto, void *state);
 /* @data may be written to (unmasking). */
 void session_receive(struct session *s, uint8_t *data, size_t len);
 /* The bytes that one client may leave unread: @max, or a fixed share of what all together still

@@ -57,7 +57,8 @@ static void on_unsubscribed(struct sub *sub)
 
 static void on_channel_opened(struct hub *h, const struct hub_channel *c)
 {
-    if (c->ns->occupancy_events && !c->is_part && !hub_is_pattern(c->ns, hub_channel_name(c)))
+    if (c->ns->occupancy_events && !hub_channel_is_hidden(c) &&
+        !hub_is_pattern(c->ns, hub_channel_name(c)))
         keep_fact(h, c,
                   census_add(h, CENSUS_OCCUPIED, hub_channel_name(c), &(struct hub_client){0}));
 }

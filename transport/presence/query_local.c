@@ -117,7 +117,7 @@ static void list_channels(const struct hub *h, struct dun_slice pattern, struct 
          (n = dun_map_next(&h->channels.by_name, n)) != NULL;) {
         const struct hub_channel *c = DUN_CONTAINER(n, const struct hub_channel, node);
         struct dun_slice name = hub_channel_name(c);
-        if (c->is_part) continue;
+        if (hub_channel_is_hidden(c)) continue;
         if (!matches(pattern, name) && (unescaped.len == pattern.len || !matches(unescaped, name)))
             continue;
         row_write_channel(&l->rows,
@@ -260,7 +260,7 @@ static void sample_channels(const struct hub *h, bool with_history, struct list 
     for (; rows > 0; rows--) {
         do
             c = hub_next(h, c);
-        while (c->is_part);
+        while (hub_channel_is_hidden(c));
         row_write_channel(&l->rows, &(struct row_channel){.name = hub_channel_name(c),
                                                           .subscribers = c->sub_count});
         (void)list_added(l);

@@ -12,7 +12,7 @@
 struct cmd_publication convert_publication(const struct store_msg *m, bool history)
 {
     return (struct cmd_publication){.data = m->data,
-                                    .tags = store_msg_tags(m),
+                                    .tags = store_tags_text(store_msg_tags(m)),
                                     .info = store_msg_info(m),
                                     .offset = history ? m->seq : 0,
                                     .time_ms = m->time_ms};

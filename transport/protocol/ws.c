@@ -298,6 +298,10 @@ static size_t read_frame(struct session *s, uint8_t *data, size_t len,
         proto_ws_close(s, WS_CLOSE_PROTOCOL, "fragments out of order");
         return 0;
     }
+    if (f.opcode == WS_TEXT && ((const struct proto_ws *)s->state)->binary_only) {
+        proto_ws_close(s, WS_CLOSE_UNSUPPORTED, "this protocol takes only binary messages");
+        return 0;
+    }
     session_charge(s, WORK_FRAME + header);
     if (!control &&
         (m->open || !f.fin || !arrived || f.compressed || f.payload.len > command_max(s))) {

@@ -14,6 +14,7 @@ struct proto_ws {
     struct dun_rate_window inflated; /* bytes that came compressed, each second */
     bool throttled;                  /* over that rate: input waits for proto_ws_tick() */
     bool binary;                     /* the kind of our messages; else they are text */
+    bool binary_only;                /* a text message from the client closes the connection */
 };
 
 /* What a protocol supplies to read its commands. No command spans two messages. */

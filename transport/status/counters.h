@@ -132,6 +132,15 @@
       "Subscriptions that this edge refused or ended, because its open channels took too much "    \
       "memory at its voter (see dunlin_edge_channel_bytes_max).",                                  \
       SINGLE)                                                                                      \
+    X(MQTT_CLIENTS, "mqtt_clients", "MQTT clients connected to this peer.", SINGLE)                \
+    X(MQTT_REFUSED, "mqtt_refused_total",                                                          \
+      "MQTT packets that this peer refused, as malformed, forbidden or over a limit. The log "     \
+      "has the reasons.",                                                                          \
+      SINGLE)                                                                                      \
+    X(MQTT_SKIPPED, "mqtt_skipped_total",                                                          \
+      "Messages that an MQTT subscriber did not get, because they exceeded its Maximum Packet "    \
+      "Size or their channel was no valid topic.",                                                 \
+      SINGLE)                                                                                      \
     X(RESUMED, "recoveries_total",                                                                 \
       "Attempts of reconnecting clients to recover missed messages. The label result is "          \
       "recovered for a success, and otherwise gives the reason for the failure.",                  \

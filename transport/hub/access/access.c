@@ -2,6 +2,7 @@
 #include "transport/hub/access/access.h"
 
 #include "base/assert.h"
+#include "store/internal_channels.h"
 #include "store/pattern.h"
 #include "transport/codec/json.h"
 #include "transport/hub/access/acl.h"
@@ -54,13 +55,14 @@ static bool is_listed(const struct access_request *q, const struct hub_namespace
 {
     if (q->right != RIGHTS_SUBSCRIBE && q->right != RIGHTS_PUBLISH) return false;
     return acl_grants_in(ns, q->acl, q->right, q->channel) ||
-           acl_namespace_grants(ns, q->right, q->user, q->channel);
+           acl_namespace_grants_to(ns, q->right, q->user, q->device, q->channel);
 }
 
 dun_err access_check_name(const struct hub *h, const struct access_request *q,
                           const struct hub_namespace *ns)
 {
     enum pattern_kind kind = hub_pattern_kind(ns, q->channel);
+    if (store_is_session_channel(q->channel)) return DUN_E_NAME;
     if (kind > PATTERN_VALID || (kind == PATTERN_VALID && q->right != RIGHTS_SUBSCRIBE))
         return DUN_E_NAME;
     if (kind == PATTERN_VALID && !ns->allow_wildcards) return DUN_E_CONFIG;
@@ -72,6 +74,7 @@ static dun_err check_subscribe(const struct hub *h, const struct access_request 
                                const struct hub_namespace *ns)
 {
     if (q->wishes.filter && !ns->allow_tags_filter) return DUN_E_MALFORMED;
+    if (q->counted) return DUN_OK;
     if (is_subscribed(q)) return DUN_E_CONFLICT;
     bool full = q->session != NULL && q->session->sub_count >= hub_channel_limit(h->options);
     return full ? DUN_E_FULL : DUN_OK;

@@ -31,6 +31,7 @@ struct access_request {
     const struct session *session; /* holds the client's subscriptions; NULL for the server API */
     struct dun_slice user;         /* "" = anonymous */
     struct dun_slice client;       /* the connection's id; "" if it has none yet */
+    struct dun_slice device;       /* the id that the client has chosen, for {client}; may be "" */
     struct dun_slice acl;          /* the claim of the connection's token; see acl.h */
     /* ---- of a subscribe ---- */
     /* The claims of the verified token, or what the server grants. NULL: none, or not verified yet.
@@ -39,6 +40,8 @@ struct access_request {
     struct access_wishes wishes;
     bool stream;  /* an event stream or a poll, which cannot send wishes or commands */
     bool resumes; /* the client has a position */
+    bool
+        counted; /* the protocol limits its subscriptions itself, and may have several in a channel */
 };
 
 struct access_grant {

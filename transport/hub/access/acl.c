@@ -177,20 +177,52 @@ static bool fills_one_level(struct dun_slice user)
 }
 
 /* Appends the pattern that @entry stands for. Returns false if it matches nothing for @user. */
-static bool expand(const char *entry, struct dun_slice user, struct dun_buf *out)
+static bool expand(struct dun_slice entry, struct dun_slice user, struct dun_slice device,
+                   struct dun_buf *out)
 {
-    for (const char *mark; (mark = strstr(entry, HUB_USER_MARK)) != NULL;) {
-        if (!fills_one_level(user)) return false;
-        dun_buf_slice(out, dun_slice(entry, (size_t)(mark - entry)));
-        dun_buf_slice(out, user);
-        entry = mark + strlen(HUB_USER_MARK);
+    while (entry.len != 0) {
+        bool is_user = dun_slice_starts(entry, HUB_USER_MARK);
+        size_t used = 1;
+        if (is_user || dun_slice_starts(entry, HUB_DEVICE_MARK)) {
+            if (!fills_one_level(is_user ? user : device)) return false;
+            dun_buf_slice(out, is_user ? user : device);
+            used = is_user ? strlen(HUB_USER_MARK) : strlen(HUB_DEVICE_MARK);
+        } else {
+            dun_buf_byte(out, entry.data[0]);
+        }
+        entry = dun_slice(entry.data + used, entry.len - used);
     }
-    dun_buf_str(out, entry);
     return true;
+}
+
+void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice device,
+                struct dun_buf *out)
+{
+    struct dun_buf scratch = {0}, name = {0};
+    struct json_obj o = json_obj_begin(out);
+    for (enum rights_right right = RIGHTS_SUBSCRIBE; right <= RIGHTS_PUBLISH; right++) {
+        struct json_iter it;
+        if (!open_list(acl, right, &it)) continue;
+        struct json_arr list =
+            json_obj_array(&o, right == RIGHTS_PUBLISH ? "publish" : "subscribe");
+        for (struct dun_slice entry; next_entry(&it, &scratch, &entry); name.len = 0)
+            if (expand(entry, user, device, &name)) json_arr_text(&list, dun_buf_view(&name));
+        json_arr_end(&list);
+    }
+    json_obj_end(&o);
+    dun_buf_deinit(&scratch);
+    dun_buf_deinit(&name);
 }
 
 bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
                           struct dun_slice user, struct dun_slice channel)
+{
+    return acl_namespace_grants_to(ns, right, user, dun_slice("", 0), channel);
+}
+
+bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right right,
+                             struct dun_slice user, struct dun_slice device,
+                             struct dun_slice channel)
 {
     bool publish = right == RIGHTS_PUBLISH, grants = false;
     const struct hub_patterns *list = publish ? &ns->publish_patterns : &ns->subscribe_patterns;
@@ -200,8 +232,8 @@ bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right righ
         return false;
     for (uint32_t i = 0; i < list->count && !grants; i++, pattern.len = 0) {
         dun_buf_slice(&pattern, dun_slice(channel.data, pattern_levels_of(channel).at));
-        grants =
-            expand(list->at[i], user, &pattern) && contains(ns, dun_buf_view(&pattern), channel);
+        grants = expand(dun_slice_str(list->at[i]), user, device, &pattern) &&
+                 contains(ns, dun_buf_view(&pattern), channel);
     }
     dun_buf_deinit(&pattern);
     return grants;

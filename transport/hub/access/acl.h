@@ -32,5 +32,12 @@ bool acl_has_false_wildcard(const struct hub_namespace *ns, struct dun_slice nam
 /* Returns true if a list of @ns, with @user in place of "{user}", grants @channel. */
 bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
                           struct dun_slice user, struct dun_slice channel);
+/* The same for a client that has chosen the id @device, which takes the place of "{client}". */
+bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right right,
+                             struct dun_slice user, struct dun_slice device,
+                             struct dun_slice channel);
+/* Appends @acl with both placeholders filled in. It leaves out the entries in which one cannot be. */
+void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice device,
+                struct dun_buf *out);
 
 #endif

@@ -132,6 +132,10 @@ static enum login_result authenticate(struct session *s, const struct login_requ
                                       struct jwt_claims *claims)
 {
     const struct hub_options *o = s->hub->options;
+    if (q->known != NULL) {
+        *claims = *q->known;
+        return LOGIN_GRANTED;
+    }
     if (q->token.len > 0) return check_token(s, q, claims);
     if (o->backend.urls[BACKEND_CONNECT] != NULL) {
         /* A stream cannot ask the backend, which might refuse an anonymous client. */

@@ -7,8 +7,9 @@
 #include "transport/hub/access/access.h"
 
 struct login_request {
-    struct dun_slice token;        /* empty: the client has none */
-    const struct verdict *verdict; /* the backend's answer, after LOGIN_WAIT */
+    const struct jwt_claims *known; /* not NULL: the protocol has checked a password of this user */
+    struct dun_slice token;         /* empty: the client has none */
+    const struct verdict *verdict;  /* the backend's answer, after LOGIN_WAIT */
     /* A stream (access.h) names its channels at once, and gets all or none. It may bring a
      * subscription token, and the backend is never asked about it. Other clients have no channels here. */
     const struct dun_slice *channels;

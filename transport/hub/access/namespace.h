@@ -14,6 +14,7 @@ enum { HUB_CONFLATION_SLOW = 1, HUB_CONFLATION_MS_MIN = 10, HUB_CONFLATION_MS_MA
 enum { HUB_PATTERNS_MAX = 64 };
 
 #define HUB_USER_MARK "{user}"
+#define HUB_DEVICE_MARK "{client}"
 
 /* Names and patterns without their namespace and its ':', and with HUB_USER_MARK for the user's id. */
 struct hub_patterns {

@@ -63,6 +63,11 @@ static bool conflates(const struct backfill *b)
     return b->sub->owed.conflated && b->sub->channel->is_part;
 }
 
+static bool takes_survivors(const struct backfill *b)
+{
+    return b->sub->owner->proto->passed != NULL;
+}
+
 /* Returns false if @page is of no use. After another epoch or a move, the cursor then finds that in
  * the log when it tries again. */
 static bool take_page(struct hub *h, struct backfill *b, const struct log_page *page)
@@ -70,7 +75,10 @@ static bool take_page(struct hub *h, struct backfill *b, const struct log_page *
     const struct store_position *pos = &page->position;
     if (pos->epoch != b->epoch || (b->after < pos->moved_seq && !sub_needs_only_newest(b->sub)))
         return false;
-    if (pos->first_seq > b->after + 1) {
+    if (pos->first_seq > b->after + 1 && takes_survivors(b)) {
+        struct sub_gap gap = {sub_gap_reason(pos), b->after + 1, pos->first_seq - 1, b->epoch};
+        b->sub->owner->proto->passed(b->sub, &gap);
+    } else if (pos->first_seq > b->after + 1) {
         b->gone = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
         b->reason = sub_gap_reason(pos);
         return true;
@@ -123,7 +131,8 @@ bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
                              .last = b->last,
                              .count_max = EDGE_PAGE_COUNT_MAX,
                              .bytes_max = step_bytes(b),
-                             .from_source = true};
+                             .from_source = true,
+                             .survivors = takes_survivors(b)};
     if (held && pager_fetch(&b->pager, sub->channel, &step)) return true;
     fail(b);
     return false;

@@ -280,7 +280,7 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
         return NULL;
     }
     dun_map_insert(&h->channels.by_name, &c->node, hub_hash(h, channel));
-    h->channels.part_count += c->is_part;
+    h->channels.hidden_count += hub_channel_is_hidden(c);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
     open_log(h, c);
     if (h->hooks.channel_opened != NULL) h->hooks.channel_opened(h, c);
@@ -305,7 +305,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     if (!dun_list_empty(&c->subs)) return;
     DUN_ASSERT(c->sub_count == 0);
     dun_map_remove(&h->channels.by_name, &c->node);
-    h->channels.part_count -= c->is_part;
+    h->channels.hidden_count -= hub_channel_is_hidden(c);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
     close_log(h, c);
     release_charge(h, c);

@@ -59,11 +59,13 @@ struct sub {
     bool recoverable : 1, positioned : 1;
     bool based : 1; /* the client has the message at seq, so the next one may be told as a change */
     bool listed : 1,
-        announced : 1; /* others see it in presence; they are told of its join and leave */
-    bool had_turn : 1; /* conflated, and it has caught up in the present rotation; see pump.c */
-    bool paused : 1;   /* may_send() has refused a message; see sub_wake() */
-    bool polls : 1;    /* as in struct sub_resume */
-    bool joins : 1;    /* it gets joins and leaves of others; fixed by sub_create() */
+        announced : 1;  /* others see it in presence; they are told of its join and leave */
+    bool had_turn : 1;  /* conflated, and it has caught up in the present rotation; see pump.c */
+    bool paused : 1;    /* may_send() has refused a message; see sub_wake() */
+    bool polls : 1;     /* as in struct sub_resume */
+    bool deletions : 1; /* as in struct sub_options */
+    bool repeats : 1;   /* it owes a round; see sub_repeat_values() */
+    bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
 };
 
 /* The client of a plain subscription knows no positions. Its cursor counts all the same, to notice a loss. */

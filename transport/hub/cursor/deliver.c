@@ -31,6 +31,10 @@ static void send_live(struct sub *sub, struct store_msg *m, struct hub_encoded *
         sub_skip_to(sub, m->epoch, m->seq);
         return;
     }
+    if (sub->owner->proto->begin_message != NULL) {
+        (void)send_by_protocol(sub, m, m->epoch, encoded);
+        return;
+    }
     if (by->changes != NULL && sub->based && last != NULL && last->seq == m->prev_seq &&
         last->epoch == m->epoch && sub->seq == last->seq)
         by = by->changes;
@@ -67,6 +71,7 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
     const struct hub_encoding *by = sub_encoding(sub);
     if (x->filter != NULL || x->parts != NULL || sub->owed.conflated || s->proto->may_send != NULL)
         return false;
+    if (s->proto->begin_message != NULL) return false;
     if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
     return sub->state == CURSOR_LIVE && sub->epoch == first->epoch && first->prev_seq <= sub->seq &&
            sub->seq < first->seq;

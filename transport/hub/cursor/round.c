@@ -356,6 +356,12 @@ bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
     return ask_page(r);
 }
 
+void round_repeat_values(struct sub *sub)
+{
+    sub->repeats = false;
+    round_begin(sub, LOG_ROUND_VALUES, sub->epoch, 0, sub->seq)->is_first = true;
+}
+
 enum round_start round_start_of(const struct sub *sub)
 {
     const struct round *r = round_of(sub);
@@ -467,6 +473,11 @@ bool sub_is_in_round(const struct sub *sub)
 {
     const struct round *r = round_of(sub);
     return r != NULL && (r->is_first || r->kind != LOG_NO_ROUND);
+}
+
+uint64_t sub_offset_of(const struct sub *sub, const struct store_msg *m)
+{
+    return sub_is_in_round(sub) ? round_of(sub)->pager.held->seq : m->seq;
 }
 
 uint32_t round_catch_up(struct sub *sub, uint32_t max)

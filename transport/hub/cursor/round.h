@@ -26,6 +26,8 @@
  * subscribe that is parked. Returns false if they cannot be asked for now. */
 bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top);
 
+/* Begins the round that sub_repeat_values() has asked for. Its top is the position of the cursor. */
+void round_repeat_values(struct sub *sub);
 enum round_start { ROUND_FAILED, ROUND_EMPTY, ROUND_HAS_VALUES };
 
 enum round_start round_start_of(const struct sub *sub);

@@ -134,8 +134,28 @@ bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
     return true;
 }
 
+uint32_t send_by_protocol(struct sub *sub, struct store_msg *m, uint64_t epoch,
+                          struct hub_encoded *shared)
+{
+    struct session *s = sub->owner;
+    uint32_t before = s->out_bytes;
+    DUN_ASSERT(sub->state != CURSOR_PLACING && sub->extra->parts == NULL);
+    sub_skip_to(sub, epoch, m->seq != 0 ? m->seq : sub->seq);
+    const struct hub_encoding *by = s->proto->begin_message(sub, m);
+    if (by != NULL) {
+        struct dun_blob *own = NULL, **blob = shared != NULL ? hub_encoded(shared, by, true) : &own;
+        if (*blob == NULL) *blob = encode(sub, m, epoch, by);
+        send_bytes(s, *blob);
+        dun_blob_unref(own);
+    }
+    counter_add(&s->hub->counters, COUNTER_DELIVERED, s->out_bytes != before);
+    return s->out_bytes - before;
+}
+
 uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob)
 {
+    if (sub->owner->proto->begin_message != NULL)
+        return 1 + send_by_protocol(sub, m, epoch, NULL) / HUB_PUMP_UNIT;
     bool sent = send_encoded(sub, m, epoch, sub_encoding(sub), blob);
     sub->had_turn = sub->owed.conflated;
     flow_sent(sub->owner, (*blob)->len);
@@ -158,7 +178,7 @@ static bool is_announced_deletion(const struct hub_namespace *ns, const struct s
 
 bool send_passes_filter(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about)
 {
-    if (hub_namespace_hides(sub->channel->ns, m)) return false;
+    if (hub_namespace_hides(sub->channel->ns, m) && !sub->deletions) return false;
     if (sub->extra->filter == NULL || is_announced_deletion(sub->channel->ns, m))
         return true; /* it lacks the value's tags */
     if (!about->has_tags) filter_tags_init(&about->tags, shown_tags(m, &about->tags_text));

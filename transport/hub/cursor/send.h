@@ -41,6 +41,9 @@ bool send_passes_filter(const struct sub *sub, const struct store_msg *m,
  * when it no longer needs @sub, which that frees. */
 bool send_encoded(struct sub *sub, struct store_msg *m, uint64_t epoch,
                   const struct hub_encoding *by, struct dun_blob **blob);
+/* As send_encoded(), for a protocol with begin_message(). @shared may be NULL. Returns the bytes added. */
+uint32_t send_by_protocol(struct sub *sub, struct store_msg *m, uint64_t epoch,
+                          struct hub_encoded *shared);
 void send_bytes(struct session *s, struct dun_blob *blob);
 void send_too_slow(struct session *s);
 const struct hub_encoding *sub_encoding(const struct sub *sub);

@@ -1,6 +1,7 @@
 /* transport/hub/cursor/shown.c: see the header. */
 #include "transport/hub/cursor/shown.h"
 
+#include "store/envelope.h"
 #include "store/pattern.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
@@ -35,7 +36,8 @@ static void write_tags(const struct store_msg *m, const char *encoding, struct d
     if (m->retained) json_obj_str(&o, "retained", "true");
     if (m->skipped) json_obj_str(&o, "skipped", "true");
     if (encoding != NULL) json_obj_str(&o, "encoding", encoding);
-    bool has_tags = m->tags_len != 0 && json_object(store_msg_tags(m), &it) == DUN_OK;
+    struct dun_slice tags = store_tags_text(store_msg_tags(m));
+    bool has_tags = tags.len != 0 && json_object(tags, &it) == DUN_OK;
     while (has_tags && json_next_member(&it, &tag)) {
         if (is_ours(m, tag.key)) continue;
         dun_buf_str(b, o.any ? ",\"" : "\"");

@@ -110,6 +110,13 @@ void sub_fall_behind(struct sub *sub)
     hub_lag(sub->owner);
 }
 
+void sub_repeat_values(struct sub *sub)
+{
+    DUN_ASSERT(sub->owed.restart && !sub->owed.conflated && sub->state != CURSOR_PLACING);
+    sub->repeats = true;
+    sub_fall_behind(sub);
+}
+
 void sub_paged(struct sub *sub)
 {
     DUN_ASSERT(sub->extra->pager != NULL && !wait_is_pending(&sub->extra->pager->waiter));
@@ -215,6 +222,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     sub->listed = o->listed;
     sub->announced = o->announced;
     sub->joins = o->joins;
+    sub->deletions = o->deletions;
     sub->extra = &no_extra;
     settle_owed(sub, c->history);
     sub_renew(sub, o);

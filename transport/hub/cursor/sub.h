@@ -42,6 +42,7 @@ struct sub_start {
 struct sub_options {
     bool recoverable, positioned;
     bool listed, announced, joins;
+    bool deletions; /* it gets them even without announce_deletions */
     uint64_t expires_s;
     struct dun_slice chan_info, data;
 };
@@ -82,6 +83,8 @@ bool sub_is_placing(const struct sub *sub); /* its subscribe has not succeeded y
 bool sub_is_behind(const struct sub *sub);  /* it has messages to catch up on */
 /* Whether its client is in the middle of a round of values, and so has no position that it could keep. */
 bool sub_is_in_round(const struct sub *sub);
+/* For may_send() and begin_message(): the offset that @m has in its log, which a round does not show. */
+uint64_t sub_offset_of(const struct sub *sub, const struct store_msg *m);
 
 /* ---- what it may do ---- */
 
@@ -121,6 +124,8 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m);
 /* Moves the cursors of @s that have all messages of a sparse log to where that was read.
  * false: it has no cursor in such a log whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
+/* In a tree: once the cursor has caught up, it sends the last values again, and then goes on where it was. */
+void sub_repeat_values(struct sub *sub);
 /* The protocol's may_send() has refused a message, and may take it now. */
 void sub_wake(struct sub *sub);
 

@@ -97,10 +97,10 @@ static struct usage *usage_of(const struct hub *h, const struct hub_namespace *n
 
 /* ---- limits ---- */
 
-static uint32_t client_max(const struct hub *h)
+static uint32_t client_max(const struct session *s)
 {
-    return h->options->new_channels != 0 ? h->options->new_channels
-                                         : DUN_CLIENT_NEW_CHANNELS_DEFAULT;
+    if (s->hub->options->new_channels != 0) return s->hub->options->new_channels;
+    return s->proto->new_channels != 0 ? s->proto->new_channels : DUN_CLIENT_NEW_CHANNELS_DEFAULT;
 }
 
 static uint32_t namespace_max(const struct hub_namespace *ns)
@@ -110,7 +110,7 @@ static uint32_t namespace_max(const struct hub_namespace *ns)
 
 static bool client_has_room(const struct session *s)
 {
-    return (uint64_t)client_count(s) + s->pending_count < client_max(s->hub);
+    return (uint64_t)client_count(s) + s->pending_count < client_max(s);
 }
 
 static bool is_modest(const struct hub_namespace *ns, uint32_t paid)
@@ -204,7 +204,7 @@ bool quota_admits_pattern(const struct session *s, struct dun_slice user,
     const struct hub *h = s->hub;
     uint32_t mine = client_count(s);
     if (hub_find(h, pattern) != NULL) return true;
-    bool admits = resumes ? mine < client_max(h) || mine < hub_channel_limit(h->options)
+    bool admits = resumes ? mine < client_max(s) || mine < hub_channel_limit(h->options)
                           : quota_has_room(s, user, ns);
     if (!admits) quota_log_refusal(s, user, ns);
     return admits;

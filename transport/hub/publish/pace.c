@@ -5,14 +5,22 @@
  * (1) A client without a publish in flight is never paused.
  * (2) Paused clients take turns. In its turn a client may publish PACE_TURN messages; if it has
  *     more to say, it goes to the end of the queue.
- * (3) The answer to a publish lets the queue go on: the worker then calls hub_pace(). */
+ * (3) The answer to a publish lets the queue go on: the worker then calls hub_pace().
+ * (4) A refusal would cost a client with running numbers its connection. So (1) does not hold for it, and
+ *     all workers together leave a quarter of a group's room to others. */
+#include "transport/hub/options.h"
 #include "transport/hub/session.h"
+
+static struct session *first_in(const struct dun_list *queue)
+{
+    const struct session_extra *x =
+        DUN_ITEM(dun_list_first(queue), struct session_extra, in_paused);
+    return x == NULL ? NULL : x->owner;
+}
 
 struct session *pace_first(const struct pace *p)
 {
-    const struct session_extra *x =
-        DUN_ITEM(dun_list_first(&p->paused), struct session_extra, in_paused);
-    return x == NULL ? NULL : x->owner;
+    return first_in(&p->paused);
 }
 
 bool pace_is_paused(const struct session *s)
@@ -23,8 +31,30 @@ bool pace_is_paused(const struct session *s)
 /* Broadcasts have a limit of their own and always fill it, so they do not count here. */
 static bool has_room(const struct hub *h)
 {
-    return h->pending.count - h->pending.bulk_pending < PACE_IN_FLIGHT_MAX &&
+    return h->pending.count - h->pending.bulk_pending - h->pace.numbered_count <
+               PACE_IN_FLIGHT_MAX &&
            h->pace.bytes < PACE_IN_FLIGHT_BYTES_MAX;
+}
+
+static bool has_numbered_room(const struct hub *h)
+{
+    const struct hub_options *o = h->options;
+    uint64_t workers = o->worker_count != 0 ? o->worker_count : 1;
+    uint64_t room = (o->max_inflight != 0 ? o->max_inflight : DUN_INFLIGHT_MAX) * 3ULL / 4;
+    return h->pace.numbered_count == 0 ||
+           (h->pace.numbered_count < room / workers &&
+            h->pace.numbered_bytes < PACE_IN_FLIGHT_BYTES_MAX / workers);
+}
+
+bool pace_admits(struct session *s)
+{
+    struct pace *p = &s->hub->pace;
+    if (pace_is_paused(s)) return false;
+    bool turn = s == p->turn ? p->turn_left > 0 : dun_list_empty(&p->numbered);
+    if (turn && has_numbered_room(s->hub)) return true;
+    dun_list_append(&p->numbered, &session_extra(s)->in_paused);
+    counter_add(&s->hub->counters, COUNTER_PACED, 1);
+    return false;
 }
 
 bool pace_holds(struct session *s)
@@ -32,7 +62,7 @@ bool pace_holds(struct session *s)
     struct hub *h = s->hub;
     const struct pace *p = &h->pace;
     if (pace_is_paused(s)) return true;
-    if (s->pending_count == 0) return false;
+    if (s->pending_count == 0 || s->proto->number != NULL) return false;
     bool turn = s == p->turn ? p->turn_left > 0 : dun_list_empty(&p->paused);
     if (turn && has_room(h)) return false;
     dun_list_append(&h->pace.paused, &session_extra(s)->in_paused);
@@ -43,13 +73,14 @@ bool pace_holds(struct session *s)
 void pace_published(struct session *s, uint32_t bytes)
 {
     struct pace *p = &s->hub->pace;
-    p->bytes += bytes;
+    p->numbered_count += s->proto->number != NULL;
+    *(s->proto->number != NULL ? &p->numbered_bytes : &p->bytes) += bytes;
     if (s == p->turn && p->turn_left > 0) p->turn_left--;
 }
 
 void pace_answered(struct session *s)
 {
-    if (s->pending_count > 0 || !pace_is_paused(s)) return;
+    if (s->pending_count > 0 || !pace_is_paused(s) || s->proto->number != NULL) return;
     dun_list_remove(&session_extra(s)->in_paused);
     dun_list_prepend(&s->hub->pace.paused, &session_extra(s)->in_paused);
 }
@@ -66,8 +97,15 @@ bool pace_held(const struct session *s)
     return pace_is_paused(s) || (uint32_t)session_now_s(s->hub) - s->extra->paused_s <= 1;
 }
 
+struct session *pace_next(const struct hub *h)
+{
+    struct session *s = pace_first(&h->pace);
+    if (s != NULL && (s->pending_count == 0 || has_room(h))) return s;
+    s = first_in(&h->pace.numbered);
+    return s != NULL && has_numbered_room(h) ? s : NULL;
+}
+
 bool hub_pace_due(const struct hub *h)
 {
-    const struct session *s = pace_first(&h->pace);
-    return s != NULL && (s->pending_count == 0 || has_room(h));
+    return pace_next(h) != NULL;
 }

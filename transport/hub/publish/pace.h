@@ -28,9 +28,16 @@ struct pace {
     struct session *turn;   /* publishes now; NULL: none */
     uint32_t turn_left;     /* messages that it may still publish in this turn */
     uint64_t bytes;         /* of clients' publishes in flight */
+    /* Requests with running numbers have a limit and a queue of their own, and do not count above. */
+    struct dun_list numbered;
+    uint32_t numbered_count;
+    uint64_t numbered_bytes;
 };
 
-struct session *pace_first(const struct pace *p); /* NULL: nobody is paused */
+struct session *pace_first(const struct pace *p); /* of `paused`; NULL: it is empty */
+struct session *pace_next(const struct hub *h);   /* a paused client that may go on; NULL: none */
+/* For a protocol with number(). Returns false if the next request of @s must wait until hub_pace(). */
+bool pace_admits(struct session *s);
 /* true: its input must wait until hub_pace(). Ask it only if there is input. */
 bool pace_holds(struct session *s);
 void pace_published(struct session *s, uint32_t bytes); /* a publish is in flight */

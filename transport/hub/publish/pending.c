@@ -23,7 +23,7 @@
 
 #include <stdio.h>
 
-enum kind { PUBLISH, BARRIER, REMOVE };
+enum kind { PUBLISH, BARRIER, REMOVE, COMMANDS };
 
 struct pending {
     struct session *s; /* NULL: free, or its session has gone */
@@ -39,6 +39,7 @@ struct pending {
     uint8_t ns;       /* of a publish; NO_NS: none */
     bool from_client; /* its new channel counts for quota.c */
     bool heard;       /* its channel has subscribers at this worker */
+    bool numbered;    /* it has a running number; see pace.c */
     bool used;
 };
 
@@ -81,7 +82,8 @@ static void free_slot(struct hub *h, uint32_t index)
         atomic_fetch_sub(&h->ops.bulk[p->group].count, 1);
         atomic_fetch_sub(&h->ops.bulk[p->group].bytes, p->bulk);
     }
-    h->pace.bytes -= p->bytes;
+    h->pace.numbered_count -= p->numbered;
+    *(p->numbered ? &h->pace.numbered_bytes : &h->pace.bytes) -= p->bytes;
     p->used = false;
     p->gen = (p->gen + 1) & PENDING_GEN_MASK;
     p->next = h->pending.free;
@@ -144,13 +146,34 @@ static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pendi
     return DUN_OK;
 }
 
-dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publish *pub)
+static dun_err submit_paced(struct session *s, enum kind kind, uint32_t tag,
+                            struct hub_publish *pub)
 {
+    bool numbered = s->proto->number != NULL;
+    if (numbered) s->proto->number(s, &pub->options.fence);
     uint32_t bytes = (uint32_t)(pub->data.len + pub->tags.len + pub->info.len);
-    dun_err e =
-        submit(s->hub, pub, (struct pending){.kind = PUBLISH, .s = s, .tag = tag, .bytes = bytes});
+    dun_err e = submit(
+        s->hub, pub,
+        (struct pending){
+            .kind = (uint8_t)kind, .s = s, .tag = tag, .bytes = bytes, .numbered = numbered});
     if (e == DUN_OK) pace_published(s, bytes);
     return e;
+}
+
+dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publish *pub)
+{
+    struct hub_publish copy = *pub;
+    return submit_paced(s, PUBLISH, tag, &copy);
+}
+
+dun_err pending_commands(struct session *s, uint32_t tag, struct dun_slice channel,
+                         struct dun_slice commands)
+{
+    struct hub_publish pub = {.channel = channel,
+                              .data = commands,
+                              .ns = hub_ns(s->hub, channel),
+                              .options.fence.has_commands = true};
+    return submit_paced(s, COMMANDS, tag, &pub);
 }
 
 dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
@@ -269,5 +292,5 @@ void pending_check(const struct hub *h)
     }
     DUN_ASSERT(used == h->pending.count && bulk == h->pending.bulk_pending &&
                bytes == h->pending.bulk_bytes);
-    DUN_ASSERT(paced == h->pace.bytes);
+    DUN_ASSERT(paced == h->pace.bytes + h->pace.numbered_bytes);
 }

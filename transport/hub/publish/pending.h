@@ -7,6 +7,8 @@
 /* For publish.c, which has checked @p. Publishes for @s, whose protocol gets the answer, with @tag.
  * Errors: DUN_E_OVERLOADED; then there will be no answer. The same holds for all below. */
 dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publish *p) DUN_MUST_USE;
+dun_err pending_commands(struct session *s, uint32_t tag, struct dun_slice channel,
+                         struct dun_slice commands) DUN_MUST_USE;
 /* One publish of a broadcast. @bytes count in hub->pending.bulk_bytes until its answer. @s NULL: nobody
  * waits for the answer. */
 dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,

@@ -16,7 +16,8 @@ static bool is_out_of_reach(const struct hub *h, const struct hub_publish *p)
 /* *unsure: the quota depends on what an edge's voter knows. */
 static dun_err check_client_limits(struct session *s, const struct hub_publish *p, bool *unsure)
 {
-    if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX) return DUN_E_OVERLOADED;
+    if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX && s->proto->number == NULL)
+        return DUN_E_OVERLOADED;
     if (!s->hub->mode.serving && !s->hub->mode.feeds_only) return DUN_E_UNREADY;
     enum quota_verdict quota = quota_check(s, p);
     *unsure = quota == QUOTA_HOLD;
@@ -53,27 +54,52 @@ static dun_err choose_options(struct hub *h, struct hub_publish *pub)
     o->keep = tree && pub->retain != HUB_RETAIN_USUAL
                   ? pub->retain == HUB_RETAIN_YES
                   : hub_namespace_has_values(pub->ns) && !o->skip_history;
-    o->value_ttl_ms = o->keep ? pub->ns->last_value_ttl_ms : 0;
+    uint64_t usual_ms = pub->ns->last_value_ttl_ms;
+    bool shorter = o->value_ttl_ms != 0 && (usual_ms == 0 || o->value_ttl_ms < usual_ms);
+    if (!o->keep || !shorter) o->value_ttl_ms = o->keep ? usual_ms : 0;
     if (o->value_ttl_ms != 0 && pub->ns->store.announce_deletions)
         o->value_ttl_ms += STORE_TTL_ANNOUNCED;
     return DUN_OK;
 }
 
-dun_err publish_submit(struct hub *h, const struct publish_request *q)
+/* Sets *@p to the message of @q with its namespace, unless the error is a refusal. */
+static dun_err check_access(const struct hub *h, const struct publish_request *q,
+                            struct hub_publish *p)
 {
-    struct hub_publish p = q->message;
-    p.user = q->user;
+    *p = q->message;
+    p->user = q->user;
     struct access_grant grant;
     struct access_request request = {.right = RIGHTS_PUBLISH,
-                                     .basis = p.from_client && !q->approved ? ACCESS_BY_NAMESPACE
-                                                                            : ACCESS_BY_SERVER,
-                                     .channel = p.channel,
+                                     .basis = p->from_client && !q->approved ? ACCESS_BY_NAMESPACE
+                                                                             : ACCESS_BY_SERVER,
+                                     .channel = p->channel,
                                      .session = q->session,
                                      .user = q->user,
-                                     .acl = q->acl};
-    dun_err access = access_decide(h, &request, &grant);
+                                     .acl = q->acl,
+                                     .device = q->device};
+    dun_err e = access_decide(h, &request, &grant);
+    if (e == DUN_OK || e == DUN_E_MORE) p->ns = e == DUN_OK ? grant.ns : hub_ns(h, p->channel);
+    return e;
+}
+
+dun_err publish_prepare(struct hub *h, const struct publish_request *q, struct hub_publish *out)
+{
+    dun_err e = check_access(h, q, out);
+    if (e == DUN_OK) e = choose_data(h, out);
+    return e == DUN_OK ? choose_options(h, out) : e;
+}
+
+dun_err publish_commands(struct session *s, uint32_t tag, struct dun_slice channel,
+                         struct dun_slice commands)
+{
+    return pending_commands(s, tag, channel, commands);
+}
+
+dun_err publish_submit(struct hub *h, const struct publish_request *q)
+{
+    struct hub_publish p;
+    dun_err access = check_access(h, q, &p);
     if (access != DUN_OK && access != DUN_E_MORE) return access;
-    p.ns = access == DUN_OK ? grant.ns : hub_ns(h, p.channel);
     if (is_out_of_reach(h, &p)) {
         if (p.from_client) q->session->unserved = true;
         return DUN_E_UNREADY;

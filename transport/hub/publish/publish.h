@@ -11,6 +11,7 @@ struct publish_request {
     struct session *session;    /* gets the result; NULL only for a part of a broadcast */
     uint32_t tag;               /* comes back with the result, in the protocol's replied() */
     struct dun_slice user, acl; /* of a client; see struct access_request */
+    struct dun_slice device;    /* likewise */
     bool approved;              /* the backend has allowed it */
     uint32_t bulk_bytes;        /* not 0: a part of a broadcast, which takes this much memory */
 };
@@ -29,5 +30,13 @@ struct publish_request {
  *   DUN_E_CONFIG      the operator asks to skip the history in Kafka or in a tree
  * and those of hub_ops.submit. */
 dun_err publish_submit(struct hub *h, const struct publish_request *q) DUN_MUST_USE;
+/* The same for a publish that is to be made later, such as a will. It skips the limits of the client, and
+ * sets *@out to the message as it would be submitted. */
+dun_err publish_prepare(struct hub *h, const struct publish_request *q,
+                        struct hub_publish *out) DUN_MUST_USE;
+/* Submits @commands for the sessions of a tree; see store/sessions/command.h. The result goes to the
+ * protocol's replied(). Errors: DUN_E_OVERLOADED. */
+dun_err publish_commands(struct session *s, uint32_t tag, struct dun_slice channel,
+                         struct dun_slice commands) DUN_MUST_USE;
 
 #endif

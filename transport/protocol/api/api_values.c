@@ -42,7 +42,7 @@ static void write_value(struct json_arr *values, const struct store_msg *m)
     sub_epoch_text(m->epoch, epoch);
     json_obj_text(&o, "channel", store_msg_origin(m));
     cmd_json_write_payload(&o, m->data);
-    json_obj_raw(&o, "tags", store_msg_tags(m));
+    json_obj_raw(&o, "tags", store_tags_text(store_msg_tags(m)));
     json_obj_u64(&o, "offset", m->seq);
     json_obj_str(&o, "epoch", epoch);
     json_obj_u64(&o, "time", m->time_ms);

@@ -118,7 +118,7 @@ static void write_shown(enum events_form form, struct dun_slice channel, const s
         json_obj_text(&o, "channel", channel);
         json_obj_u64(&o, "offset", history ? m->seq : 0);
         json_obj_raw(&o, "data", m->data);
-        json_obj_raw(&o, "tags", store_msg_tags(m));
+        json_obj_raw(&o, "tags", store_tags_text(store_msg_tags(m)));
         json_obj_end(&o);
     }
     write_event(out, form, id, "", &data);
