@@ -8,6 +8,7 @@
 #include "transport/protocol/centrifuge/centrifuge_http.h"
 #include "transport/protocol/events/events_request.h"
 #include "transport/protocol/http.h"
+#include "transport/protocol/mqtt/mqtt.h"
 
 static void route_api(struct session *s, const struct http_request *req, struct dun_slice rest)
 {
@@ -81,6 +82,8 @@ static void route_plain(struct session *s, const struct http_request *req)
         centrifuge_http_emulation(s, req);
     } else if (dun_slice_is(first, "events") || dun_slice_is(first, "poll")) {
         events_request(s, req, rest, dun_slice_is(first, "poll"));
+    } else if (dun_slice_is(req->path, "/mqtt") && s->hub->options->mqtt.namespace != NULL) {
+        mqtt_upgrade(s, req);
     } else if (dun_slice_is(first, "api")) {
         route_api(s, req, rest);
     } else if (!is_read(req)) {
@@ -96,7 +99,8 @@ static void route_plain(struct session *s, const struct http_request *req)
 /* A prefix may itself begin like one of our paths, so it counts only before one of these. */
 static bool is_route(struct dun_slice path)
 {
-    static const char *const firsts[] = {"connection", "emulation", "events", "poll", "api"};
+    static const char *const firsts[] = {"connection", "emulation", "events",
+                                         "poll",       "api",       "mqtt"};
     struct dun_slice rest = path, first;
     if (proto_admin_is_health(path) || dun_slice_is(path, "/metrics") || dun_slice_is(path, "/"))
         return true;

@@ -1,0 +1,134 @@
+/* transport/protocol/mqtt/conn.h: what the peer knows of an MQTT connection, its output and its end.
+ * (1) Once its ATTACH is submitted, the end of a connection queues a DETACH, whatever the cause.
+ * (2) The hub frees a session's cursors when it closes. So mqtt_sub.cursor counts only while it is open. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_CONN_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_CONN_H
+
+#include "base/u16_set.h"
+#include "transport/codec/mqtt.h"
+#include "transport/protocol/identity.h"
+#include "transport/protocol/mqtt/worker.h"
+#include "transport/protocol/ws.h"
+
+enum {
+    MQTT_SUBS_MAX = 10000,
+    MQTT_WINDOW_MAX = 1024, /* deliveries that a client has not acknowledged */
+    /* Backpressure limits publishes long before this, so only unreleased ones with QoS 2 can reach it. */
+    MQTT_RECEIVE_MAX = 16384
+};
+
+enum mqtt_state {
+    MQTT_NEW,       /* its CONNECT has not come, or waits for the backend */
+    MQTT_LOGGED_IN, /* its ATTACH waits for room, or for the worker's channel of notices */
+    MQTT_ATTACHING,
+    MQTT_CONNECTED,
+    MQTT_ENDED
+};
+
+struct mqtt_sub {
+    struct dun_list_node in_conn;
+    struct dun_list_node in_queue; /* in mqtt_work.unplaced, .failed or .blocked */
+    struct sub *cursor;            /* NULL: it is to be placed */
+    struct mqtt_request *request;  /* whose SUBACK it waits for; NULL: none */
+    /* Its client was offered all messages up to this offset. 0: it has no position yet. */
+    uint64_t passed;
+    uint64_t gap_to;     /* the end of the last loss that was reported */
+    uint32_t identifier; /* of MQTT 5; 0: none */
+    uint16_t index;      /* in `request` */
+    uint16_t salt;       /* of its packet identifiers */
+    uint16_t len;
+    uint8_t options;
+    uint8_t gap;      /* enum hub_gap, for its next message */
+    bool owes_values; /* its client is yet to get all retained messages */
+    char filter[];
+};
+
+/* The state that an idle connection does not need. It is allocated while any of it is set. */
+struct mqtt_work {
+    const struct verdict *verdict; /* the backend's, while its CONNECT runs again */
+    /* publish.c */
+    struct dun_buf replies; /* that it is owed, in the order of its packets */
+    uint32_t first_reply;   /* the tag of the first one in `replies` */
+    uint32_t replies_sent;  /* so many at the front are done */
+    struct dun_u16_set unreleased;
+    /* subscribe.c */
+    struct dun_list requests, unplaced;
+    struct dun_list failed; /* subscriptions to be placed again at the next timer */
+    /* deliver.c */
+    struct dun_list window;  /* of struct mqtt_sent, oldest first */
+    struct dun_list blocked; /* subscriptions that wait for room in the window */
+    uint32_t window_count;
+};
+
+struct mqtt_conn {
+    struct proto_ws ws; /* first, see ws.h */
+    struct identity who;
+    struct session *session;
+    struct dun_map_node node; /* in the worker's `conns`; its hash is the connection's id */
+    struct dun_blob *client, *acl;
+    struct mqtt_work *work; /* may be NULL */
+    struct dun_list subs;
+    uint64_t number;    /* the next running number */
+    uint64_t publisher; /* a hash of its user and client id, for No Local */
+    uint64_t heard_ms;
+    struct dun_rate_window commands;
+    uint32_t packet_max;
+    uint16_t keep_alive_s, window_max, sub_count;
+    uint16_t unanswered; /* requests to the cluster */
+    uint16_t received;   /* publishes that count towards MQTT_RECEIVE_MAX */
+    uint8_t version;     /* enum mqtt_version; 0 until its CONNECT has named one */
+    uint8_t state;       /* enum mqtt_state */
+    bool over_ws : 1, wants_problems : 1;
+    bool is_assigned : 1; /* the server has chosen its client id */
+    bool waits : 1;       /* its next packet cannot run yet */
+    bool is_held : 1;     /* the hub has put off a request, which no other may overtake */
+    bool keeps_will : 1;
+};
+
+static inline struct mqtt_conn *mqtt_conn(const struct session *s)
+{
+    return s->state;
+}
+
+static inline struct dun_slice mqtt_sub_filter(const struct mqtt_sub *ms)
+{
+    return dun_slice(ms->filter, ms->len);
+}
+
+static inline struct mqtt_sub *mqtt_sub_of(const struct sub *cursor)
+{
+    return (struct mqtt_sub *)(uintptr_t)sub_tag(cursor); /* NOLINT(performance-no-int-to-ptr) */
+}
+
+struct mqtt_work *mqtt_work(struct mqtt_conn *c); /* c->work for writing */
+void mqtt_conn_trim(struct mqtt_conn *c);         /* frees c->work if nothing is set */
+/* Sets *@out to the channel of @topic, in @text. Returns false if the name would be too long. */
+bool mqtt_channel_of(const struct mqtt_conn *c, struct dun_slice topic, char text[DUN_CHANNEL_MAX],
+                     struct dun_slice *out);
+/* Returns false if the connection's next request to the cluster must wait. It is resumed later. */
+bool mqtt_conn_may_submit(struct mqtt_conn *c);
+
+/* Returns an empty buffer for a packet, which mqtt_send() sends. */
+struct dun_buf *mqtt_packet(const struct mqtt_conn *c);
+/* @shared_len: so many bytes of the packet follow in another piece. */
+void mqtt_send(const struct mqtt_conn *c, size_t shared_len);
+/* Returns @why if the client takes it in a packet that has @other_len other bytes, and otherwise NULL. */
+const char *mqtt_explain(const struct mqtt_conn *c, const char *why, size_t other_len);
+
+/* Logs a warning about @c, within a rate limit. @topic may be empty. */
+void mqtt_log(const struct mqtt_conn *c, const char *event, struct dun_slice topic,
+              struct mqtt_problem problem);
+/* The same for a packet that is refused, which it also counts. */
+void mqtt_log_refusal(const struct mqtt_conn *c, struct dun_slice topic,
+                      struct mqtt_problem problem);
+/* Ends the session in the store, but leaves the connection to its caller. */
+void mqtt_conn_end(struct mqtt_conn *c);
+/* Closes the connection. Before its CONNACK, a client is told nothing, so that it tries again. Afterwards, a
+ * client of MQTT 5 is told any reason but MQTT_SUCCESS. */
+void mqtt_conn_close(struct mqtt_conn *c, struct mqtt_problem problem);
+/* Logs and closes. Before the CONNACK, it sends one, after which most clients give up. */
+void mqtt_conn_refuse(struct mqtt_conn *c, struct dun_slice topic, struct mqtt_problem problem);
+/* Logs and closes, because the cluster has failed a request of @c with @e. */
+void mqtt_conn_fail(struct mqtt_conn *c, dun_err e);
+
+#endif

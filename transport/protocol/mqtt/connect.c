@@ -1,0 +1,136 @@
+/* transport/protocol/mqtt/connect.c: see the header. */
+#include "transport/protocol/mqtt/connect.h"
+
+#include "transport/protocol/mqtt/login.h"
+#include "transport/protocol/mqtt/message.h"
+#include "transport/protocol/mqtt/notices.h"
+
+static void take_settings(struct mqtt_conn *c, const struct mqtt_connect *p)
+{
+    char id[HUB_CLIENT_ID_MAX];
+    struct hub_client self;
+    identity_tell(&c->who, id, &self);
+    c->is_assigned = p->client.len == 0;
+    dun_blob_set(&c->client, c->is_assigned ? self.id : p->client);
+    c->keep_alive_s = p->keep_alive_s;
+    c->packet_max = p->packet_max;
+    c->window_max = p->receive_max < MQTT_WINDOW_MAX ? p->receive_max : MQTT_WINDOW_MAX;
+    c->wants_problems = p->wants_problems;
+}
+
+static bool log_in(struct mqtt_conn *c, const struct mqtt_connect *p)
+{
+    struct session *s = c->session;
+    struct mqtt_worker *w = mqtt_worker_of(s->hub);
+    uint64_t halves[2];
+    take_settings(c, p);
+    if (p->has_auth_method)
+        mqtt_conn_refuse(
+            c, dun_slice("", 0),
+            (struct mqtt_problem){MQTT_BAD_AUTH_METHOD,
+                                  "this server has no extended authentication; send a password"});
+    else if (p->client.len > SESSION_CLIENT_MAX)
+        mqtt_conn_refuse(
+            c, dun_slice("", 0),
+            (struct mqtt_problem){MQTT_BAD_CLIENT_ID, "a client id may have at most 1,024 bytes"});
+    if (c->state != MQTT_NEW || !mqtt_login(c, p)) return false;
+
+    c->state = MQTT_LOGGED_IN;
+    c->publisher = (3 * store_fixed_hash(dun_blob_text(c->who.user)) +
+                    store_fixed_hash(dun_blob_text(c->client))) |
+                   1;
+    memcpy(halves, c->who.id, sizeof halves);
+    dun_map_insert(&w->conns, &c->node, (halves[0] ^ halves[1]) | 1);
+    counter_set(&s->hub->counters, COUNTER_MQTT_CLIENTS, w->conns.count);
+    session_settle(s);
+    return true;
+}
+
+/* Appends the operation that publishes @will. Returns false, and closes, if the client may not do that. */
+static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, struct dun_buf *out)
+{
+    char name[DUN_CHANNEL_MAX];
+    struct publish_request q;
+    struct hub_publish p;
+    struct mqtt_problem problem;
+    if (!mqtt_message_to_publish(c, will, name, &q, &problem)) {
+        mqtt_conn_refuse(c, will->topic, problem);
+        return false;
+    }
+    dun_err e = publish_prepare(c->session->hub, &q, &p);
+    if (e != DUN_OK) {
+        if (mqtt_is_refusal(e, &problem))
+            mqtt_conn_refuse(c, will->topic, problem);
+        else
+            mqtt_conn_fail(c, e);
+        return false;
+    }
+    struct store_op op = {
+        .type = STORE_OP_PUBLISH,
+        .publish = {.channel = p.channel, .data = p.data, .tags = p.tags, .options = p.options}};
+    store_op_encode(&op, out);
+    return true;
+}
+
+static void attach(struct mqtt_conn *c, struct dun_slice will)
+{
+    struct session *s = c->session;
+    struct mqtt_worker *w = mqtt_worker_of(s->hub);
+    struct dun_buf command = {0};
+    const struct session_entry e = {.type = SESSION_ATTACH,
+                                    .worker = w->id,
+                                    .peer = dun_slice_str(s->hub->options->name),
+                                    .user = dun_blob_text(c->who.user),
+                                    .client = dun_blob_text(c->client),
+                                    .will = will};
+    /* If the client has just said goodbye here, its old will must be gone before this takes over. */
+    mqtt_worker_flush(w, false);
+    session_entry_write(&command, &e);
+    dun_err err = mqtt_submit_commands(s, 0, dun_buf_view(&command));
+    dun_buf_deinit(&command);
+    if (err != DUN_OK) {
+        mqtt_conn_fail(c, err);
+        return;
+    }
+    c->unanswered++;
+    c->state = MQTT_ATTACHING;
+}
+
+bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p)
+{
+    struct dun_buf will = {0};
+    if (c->state == MQTT_NEW && !log_in(c, p)) return false;
+    if (!mqtt_worker_listens(mqtt_worker_of(c->session->hub)) || !mqtt_conn_may_submit(c))
+        return false;
+    if (!p->has_will || encode_will(c, &p->will, &will)) attach(c, dun_buf_view(&will));
+    dun_buf_deinit(&will);
+    return true;
+}
+
+static void accept_client(struct mqtt_conn *c)
+{
+    struct session *s = c->session;
+    const struct mqtt_connack connack = {
+        .has_expiry = true,
+        .packet_max = hub_max_message_size(s->hub->options),
+        .receive_max = MQTT_RECEIVE_MAX,
+        .assigned_client = c->is_assigned ? dun_blob_text(c->client) : dun_slice("", 0)};
+    mqtt_write_connack(mqtt_packet(c), c->version, &connack);
+    mqtt_send(c, 0);
+    c->state = MQTT_CONNECTED;
+    c->keeps_will = true;
+    c->heard_ms = s->hub->now_ms;
+    session_watch(s);
+    session_arm(s, session_now_s(s->hub) + 1);
+}
+
+void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r)
+{
+    struct mqtt_problem problem;
+    if (r->err == DUN_OK)
+        accept_client(c);
+    else if (mqtt_is_refusal(r->err, &problem))
+        mqtt_conn_refuse(c, dun_slice("", 0), problem);
+    else
+        mqtt_conn_fail(c, r->err);
+}

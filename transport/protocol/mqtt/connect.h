@@ -1,0 +1,12 @@
+/* transport/protocol/mqtt/connect.h: from a client's CONNECT to its CONNACK.
+ * The CONNECT stays in the input until its ATTACH is submitted, and runs again after each wait. No later
+ * packet runs before the CONNACK, so none has an effect after a refusal. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_CONNECT_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_CONNECT_H
+
+#include "transport/protocol/mqtt/conn.h"
+
+bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p); /* false: it has to wait */
+void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r);
+
+#endif

@@ -1,0 +1,19 @@
+/* transport/protocol/mqtt/deliver.h: the messages that a client's subscriptions get.
+ * (1) A packet identifier follows from the message's offset and the subscription's filter, so every peer
+ *     repeats a message with the same one. A message waits in its log while that identifier is in use.
+ * (2) At most window_max deliveries are unacknowledged. Subscriptions take turns at the free room. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_DELIVER_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_DELIVER_H
+
+#include "transport/protocol/mqtt/conn.h"
+
+/* The functions of struct protocol, and the encoding that any subscriber needs to have. */
+bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m);
+const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct store_msg *m);
+void mqtt_passed(struct sub *cursor, const struct sub_gap *gap);
+extern const struct hub_encoding mqtt_payload_encoding;
+
+void mqtt_on_ack(struct mqtt_conn *c, const struct mqtt_packet *p); /* PUBACK, PUBREC or PUBCOMP */
+void mqtt_drop_window(struct mqtt_conn *c);
+
+#endif

@@ -1,0 +1,26 @@
+/* transport/protocol/mqtt/message.h: an MQTT message as a publish, and back.
+ * What only MQTT knows of a message is its envelope (store/envelope.h). Disks keep that format:
+ *   flags, 1 byte; the publisher's hash, 8; the expiry in seconds, 4, if flagged; forwarded properties
+ * The numbers are little-endian. An empty retained message is a deletion (store/deletion.h). */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_MESSAGE_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_MESSAGE_H
+
+#include "transport/protocol/mqtt/conn.h"
+
+/* Fills @out, which borrows from @m, @name and the hub's scratch buffer. Returns false, with *@problem, if
+ * no channel could take @m. */
+bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m,
+                             char name[DUN_CHANNEL_MAX], struct publish_request *out,
+                             struct mqtt_problem *problem);
+/* Returns true, with *@problem, if @e refuses only that publish, so that the connection can go on. */
+bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem);
+
+struct mqtt_stored {
+    /* Without an envelope, it has QoS 2, so that the subscription's QoS applies. */
+    struct mqtt_message message;
+    uint64_t publisher; /* 0: it has no envelope */
+};
+
+struct mqtt_stored mqtt_stored_of(const struct store_msg *m);
+
+#endif

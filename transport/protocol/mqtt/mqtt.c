@@ -1,0 +1,339 @@
+/* transport/protocol/mqtt/mqtt.c: the life of an MQTT connection: its input, its deadlines and its end.
+ * Packets run in their order. One that has to wait stays in the input, and so does all that follows it. */
+#include "transport/protocol/mqtt/mqtt.h"
+
+#include "transport/protocol/http.h"
+#include "transport/protocol/mqtt/connect.h"
+#include "transport/protocol/mqtt/deliver.h"
+#include "transport/protocol/mqtt/notices.h"
+#include "transport/protocol/mqtt/publish.h"
+#include "transport/protocol/mqtt/subscribe.h"
+
+enum {
+    /* Anybody may send a CONNECT. This has room for a token, and for the largest will. */
+    CONNECT_MAX = DUN_TOKEN_MAX + UINT16_MAX + 2 * DUN_TAGS_MAX,
+    ATTACH_WAIT_S = 30,
+    NEW_CHANNELS = 20000 /* a gateway publishes for many devices */
+};
+
+static void refuse(struct mqtt_conn *c, enum mqtt_reason reason, const char *why)
+{
+    mqtt_conn_refuse(c, dun_slice("", 0), (struct mqtt_problem){reason, why});
+}
+
+/* ---- packets ---- */
+
+static bool on_disconnect(struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    /* The DETACH follows all requests that are in flight, but would overtake one that is held. */
+    if (c->is_held || !mqtt_subs_are_settled(c)) return false;
+    c->keeps_will = p->ack.reason != MQTT_SUCCESS;
+    mqtt_conn_close(c, (struct mqtt_problem){0});
+    return true;
+}
+
+static bool on_pingreq(struct mqtt_conn *c)
+{
+    (void)sub_advance_idle(c->session);
+    session_charge(c->session, (size_t)c->sub_count * WORK_COMMAND);
+    mqtt_write_pingresp(mqtt_packet(c));
+    mqtt_send(c, 0);
+    return true;
+}
+
+/* Returns false if @p has to wait. */
+static bool dispatch(struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    switch (p->type) {
+    case MQTT_CONNECT:
+        if (c->state != MQTT_CONNECTED) return mqtt_on_connect(c, &p->connect);
+        break;
+    /* A client gets the messages that it publishes after its SUBSCRIBE. */
+    case MQTT_PUBLISH: return mqtt_subs_are_settled(c) && mqtt_on_publish(c, p);
+    case MQTT_PUBREL: return mqtt_on_pubrel(c, p);
+    case MQTT_PUBACK:
+    case MQTT_PUBREC:
+    case MQTT_PUBCOMP: mqtt_on_ack(c, p); return true;
+    case MQTT_SUBSCRIBE: return mqtt_on_subscribe(c, p);
+    case MQTT_UNSUBSCRIBE: return mqtt_on_unsubscribe(c, p);
+    case MQTT_PINGREQ: return on_pingreq(c);
+    case MQTT_DISCONNECT: return on_disconnect(c, p);
+    case MQTT_CONNACK:
+    case MQTT_SUBACK:
+    case MQTT_UNSUBACK:
+    case MQTT_PINGRESP:
+    case MQTT_AUTH: break;
+    }
+    refuse(c, MQTT_PROTOCOL_ERROR, "a connected client must not send this packet");
+    return true;
+}
+
+/* MQTT has no error after which a client tries again, so one that exceeds the limit is slowed down. */
+static bool run_within_rate(struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    struct session *s = c->session;
+    uint32_t limit = s->hub->options->commands_per_second, now_s = (uint32_t)session_now_s(s->hub);
+    bool counts =
+        p->type == MQTT_PUBLISH || p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE;
+    if (limit == 0 || !counts) return dispatch(c, p);
+    if (!dun_rate_window_take(&c->commands, now_s, 1, limit)) {
+        session_arm(s, now_s + 1);
+        return false;
+    }
+    bool ran = dispatch(c, p);
+    c->commands.used -= !ran;
+    return ran;
+}
+
+static bool run_packet(struct mqtt_conn *c, struct dun_slice bytes)
+{
+    struct mqtt_packet p;
+    struct mqtt_problem problem;
+    dun_err e = mqtt_decode(bytes, c->version, &p, &problem);
+    if (c->state == MQTT_NEW) c->version = (uint8_t)p.connect.version;
+    if (e != DUN_OK) mqtt_conn_refuse(c, dun_slice("", 0), problem);
+    return e == DUN_OK && run_within_rate(c, &p);
+}
+
+/* Returns the length of the packet at the front of @bytes, or 0 unless all of it is there. */
+static size_t whole_packet(struct mqtt_conn *c, struct dun_slice bytes)
+{
+    size_t len = 0;
+    if (c->state == MQTT_NEW && bytes.data[0] >> 4 != MQTT_CONNECT) {
+        refuse(c, MQTT_PROTOCOL_ERROR,
+               "the first packet is no CONNECT; does the client speak TLS or HTTP here?");
+        return 0;
+    }
+    dun_err e = mqtt_packet_len(bytes, &len);
+    if (e == DUN_E_MALFORMED)
+        refuse(c, MQTT_MALFORMED, "the length of a packet has more than four bytes");
+    else if (e == DUN_OK && c->state != MQTT_CONNECTED && len > CONNECT_MAX)
+        refuse(c, MQTT_TOO_LARGE, "a CONNECT may have at most 88 KiB");
+    else if (e == DUN_OK && c->state == MQTT_CONNECTED &&
+             len > hub_max_message_size(c->session->hub->options))
+        refuse(c, MQTT_TOO_LARGE, "the packet is larger than store.max_message_size");
+    return e == DUN_OK && c->state != MQTT_ENDED && len <= bytes.len ? len : 0;
+}
+
+/* Runs the whole packets at the front of @bytes, and returns their length. */
+static size_t run_packets(struct mqtt_conn *c, struct dun_slice bytes)
+{
+    struct session *s = c->session;
+    size_t used = 0;
+    for (;;) {
+        if (c->state == MQTT_CONNECTED) mqtt_subs_advance(c);
+        c->waits = c->state == MQTT_ATTACHING;
+        if (c->waits || used == bytes.len || s->phase != SESSION_OPEN || session_must_yield(s) ||
+            session_out_full(s))
+            return used;
+        size_t len = whole_packet(c, dun_slice(bytes.data + used, bytes.len - used));
+        if (len == 0) return used;
+        c->waits = !run_packet(c, dun_slice(bytes.data + used, len));
+        if (c->waits) return used;
+        session_charge(s, WORK_COMMAND + len);
+        used += len;
+    }
+}
+
+/* ---- input ---- */
+
+static void run_backlog(struct session *s)
+{
+    size_t used = run_packets(mqtt_conn(s), dun_buf_view(&s->extra->backlog));
+    if (used != 0) dun_buf_drop_front(&session_extra(s)->backlog, used);
+    if (used != 0 && s->extra->backlog.len == 0) dun_buf_deinit(&session_extra(s)->backlog);
+}
+
+/* The borders of WebSocket messages are not those of packets. */
+static size_t take_all(const struct session *s, const struct cmd_arrived *a)
+{
+    (void)s;
+    return a->bytes.len;
+}
+
+static void on_ws_bytes(struct session *s, struct dun_slice bytes)
+{
+    if (bytes.len != 0) dun_buf_slice(&session_extra(s)->backlog, bytes);
+    run_backlog(s);
+}
+
+static size_t input(struct session *s, uint8_t *data, size_t len)
+{
+    static const struct proto_ws_reader reader = {take_all, on_ws_bytes, session_abort};
+    struct mqtt_conn *c = mqtt_conn(s);
+    if (c->over_ws) run_backlog(s);
+    size_t used =
+        c->over_ws ? proto_ws_input(s, data, len, &reader) : run_packets(c, dun_slice(data, len));
+    if (c->state == MQTT_CONNECTED && len != 0) c->heard_ms = s->hub->now_ms;
+    if (s->phase != SESSION_OPEN) mqtt_conn_end(c);
+    mqtt_conn_trim(c);
+    return used;
+}
+
+static bool wants_read(const struct session *s)
+{
+    return !mqtt_conn(s)->waits;
+}
+
+static bool is_busy(const struct session *s)
+{
+    const struct mqtt_conn *c = mqtt_conn(s);
+    return c->waits || c->is_held;
+}
+
+/* ---- events of the hub ---- */
+
+static void number(struct session *s, struct store_fence *fence)
+{
+    struct mqtt_conn *c = mqtt_conn(s);
+    fence->conn = c->node.hash;
+    fence->number = c->number++;
+}
+
+static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
+{
+    struct mqtt_conn *c = mqtt_conn(s);
+    if (--c->unanswered == 0) c->is_held = false;
+    if (c->state == MQTT_ATTACHING)
+        mqtt_connect_replied(c, r);
+    else
+        mqtt_publish_replied(c, tag, r->err);
+    if (!s->in_input) mqtt_conn_trim(c);
+    if (c->waits && !pace_is_paused(s)) session_wake(s);
+}
+
+static void timer(struct session *s)
+{
+    struct mqtt_conn *c = mqtt_conn(s);
+    const struct hub *h = s->hub;
+    uint64_t now_s = session_now_s(h), left_s = session_left_s(h, c->who.expires_s);
+    /* A client that is not being read cannot be heard. */
+    if (c->waits || s->held) {
+        if (c->state == MQTT_CONNECTED) c->heard_ms = h->now_ms;
+        session_wake(s);
+    }
+    uint64_t patience_ms = c->state == MQTT_CONNECTED ? c->keep_alive_s * 1500ULL
+                           : c->waits                 ? ATTACH_WAIT_S * 1000ULL
+                                                      : h->options->stale_s * 1000ULL;
+    uint64_t due_ms = patience_ms == 0 ? UINT64_MAX / 2 : c->heard_ms + patience_ms;
+    if (left_s == 0) {
+        mqtt_conn_close(
+            c, (struct mqtt_problem){MQTT_CONNECT_TIME, "the token or the grant has expired"});
+    } else if (h->now_ms >= due_ms && (c->waits || !session_input_waits(s))) {
+        mqtt_conn_close(c, (struct mqtt_problem){MQTT_KEEP_ALIVE_TIMEOUT,
+                                                 "the client was silent for too long"});
+    } else {
+        uint64_t due_s = c->waits ? now_s + 1 : (due_ms + 999) / 1000;
+        if (left_s > UINT16_MAX) left_s = UINT16_MAX;
+        if (h->now_ms < due_ms) s->late_reads = 0;
+        session_arm(s, due_s < now_s + left_s ? due_s : now_s + left_s);
+        mqtt_subs_retry(c);
+        if (c->work != NULL && !dun_list_empty(&c->work->unplaced)) session_wake(s);
+    }
+}
+
+static void close_session(struct session *s, enum hub_close why)
+{
+    struct mqtt_problem problem = {MQTT_UNAVAILABLE, "this peer cannot serve the client now"};
+    if (why == HUB_CLOSE_SHUTDOWN) problem = (struct mqtt_problem){MQTT_SHUTTING_DOWN, NULL};
+    if (why == HUB_CLOSE_MOVED) problem = (struct mqtt_problem){MQTT_USE_ANOTHER_SERVER, NULL};
+    mqtt_conn_close(mqtt_conn(s), problem);
+}
+
+static void identify(const struct session *s, char id[HUB_CLIENT_ID_MAX], struct hub_client *out)
+{
+    identity_tell(&mqtt_conn(s)->who, id, out);
+}
+
+static void disconnect(struct session *s, uint16_t code, struct dun_slice reason)
+{
+    (void)code, (void)reason;
+    mqtt_conn_close(mqtt_conn(s), (struct mqtt_problem){MQTT_ADMINISTRATIVE, NULL});
+}
+
+static bool refresh(struct session *s, struct dun_slice terms)
+{
+    struct mqtt_conn *c = mqtt_conn(s);
+    dun_err e = identity_refresh(s->hub, &c->who, terms);
+    if (e == DUN_E_EXPIRED) mqtt_conn_close(c, (struct mqtt_problem){MQTT_CONNECT_TIME, NULL});
+    if (e == DUN_OK) session_arm(s, session_now_s(s->hub) + 1);
+    return e == DUN_OK || e == DUN_E_EXPIRED;
+}
+
+/* ---- life ---- */
+
+static void deinit(struct session *s)
+{
+    struct mqtt_conn *c = mqtt_conn(s);
+    mqtt_conn_end(c);
+    mqtt_drop_window(c);
+    mqtt_subs_deinit(c);
+    if (c->work != NULL) {
+        dun_buf_deinit(&c->work->replies);
+        dun_u16_set_deinit(&c->work->unreleased);
+        dun_free(c->work);
+    }
+    proto_ws_deinit(s);
+    identity_deinit(&c->who);
+    dun_blob_unref(c->client);
+    dun_blob_unref(c->acl);
+    dun_free(c);
+}
+
+static void begin(struct session *s, bool over_ws)
+{
+    /* A client may publish and close at once, so the end of its input ends no packet that waits. */
+    static const struct protocol protocol = {.client = true,
+                                             .half_open = true,
+                                             .new_channels = NEW_CHANNELS,
+                                             .input = input,
+                                             .wants_read = wants_read,
+                                             .busy = is_busy,
+                                             .timer = timer,
+                                             .close = close_session,
+                                             .deinit = deinit,
+                                             .replied = replied,
+                                             .number = number,
+                                             .started = mqtt_sub_started,
+                                             .restart = mqtt_sub_restart,
+                                             .may_send = mqtt_may_send,
+                                             .begin_message = mqtt_begin_message,
+                                             .passed = mqtt_passed,
+                                             .identify = identify,
+                                             .disconnect = disconnect,
+                                             .refresh = refresh,
+                                             .unsubscribe = mqtt_sub_unsubscribe};
+    struct mqtt_conn *c = dun_malloc(sizeof *c);
+    *c = (struct mqtt_conn){.ws = {.binary = true, .binary_only = true},
+                            .session = s,
+                            .heard_ms = s->hub->now_ms,
+                            .packet_max = UINT32_MAX,
+                            .over_ws = over_ws,
+                            .wants_problems = true};
+    identity_init(&c->who);
+    mqtt_worker_ensure(s->hub);
+    session_become(s, &protocol, c);
+    s->encoding = &mqtt_payload_encoding;
+    session_arm(s, session_now_s(s->hub) + s->hub->options->stale_s);
+}
+
+static size_t first_input(struct session *s, uint8_t *data, size_t len)
+{
+    (void)data, (void)len;
+    begin(s, false);
+    return 0;
+}
+
+static void close_silent(struct session *s, enum hub_close why)
+{
+    (void)why;
+    session_abort(s);
+}
+
+const struct protocol protocol_mqtt = {
+    .client = true, .input = first_input, .timer = session_abort, .close = close_silent};
+
+void mqtt_upgrade(struct session *s, const struct http_request *req)
+{
+    if (proto_ws_accept(s, req, ws_offers(req, "mqtt") ? "mqtt" : NULL, NULL)) begin(s, true);
+}

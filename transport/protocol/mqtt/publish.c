@@ -1,0 +1,141 @@
+/* transport/protocol/mqtt/publish.c: see the header. */
+#include "transport/protocol/mqtt/publish.h"
+
+#include "transport/protocol/mqtt/message.h"
+
+enum {
+    REPLIES_MAX = 1024, /* that wait for an earlier one; then the client is not read */
+    TAG_MASK = 0xffffff,
+    TAG_HAS_REPLY = TAG_MASK + 1 /* a publish with QoS 0 has the tag 0 */
+};
+
+struct reply {
+    struct mqtt_problem problem;
+    uint16_t id;
+    uint8_t type; /* enum mqtt_type */
+    bool is_due;
+};
+
+static uint32_t reply_count(const struct mqtt_work *w)
+{
+    return w == NULL ? 0 : (uint32_t)(w->replies.len / sizeof(struct reply));
+}
+
+static struct reply *reply_at(const struct mqtt_work *w, uint32_t index)
+{
+    DUN_ASSERT(index < reply_count(w));
+    return (struct reply *)(void *)w->replies.data + index;
+}
+
+/* Returns the tag of the new reply. */
+static uint32_t owe_reply(struct mqtt_conn *c, enum mqtt_type type, uint16_t id)
+{
+    struct mqtt_work *w = mqtt_work(c);
+    uint32_t tag = TAG_HAS_REPLY | ((w->first_reply + reply_count(w)) & TAG_MASK);
+    dun_buf_add(&w->replies, &(struct reply){.id = id, .type = (uint8_t)type},
+                sizeof(struct reply));
+    return tag;
+}
+
+static void send_reply(struct mqtt_conn *c, const struct reply *r)
+{
+    bool failed = r->problem.reason >= MQTT_UNSPECIFIED;
+    if (failed && c->version != MQTT_5 && r->type != MQTT_PUBCOMP) {
+        mqtt_conn_close(c, r->problem); /* its acknowledgements cannot say no */
+        return;
+    }
+    if (failed && r->type == MQTT_PUBREC) (void)dun_u16_set_remove(&c->work->unreleased, r->id);
+    if (c->received != 0 && (failed || r->type != MQTT_PUBREC)) c->received--;
+    struct mqtt_problem problem = {r->problem.reason, mqtt_explain(c, r->problem.why, 0)};
+    mqtt_write_ack(mqtt_packet(c), c->version, r->type, r->id, problem);
+    mqtt_send(c, 0);
+}
+
+/* Records the result of a packet, and sends the replies that no longer wait for an earlier one. */
+static void settle(struct mqtt_conn *c, uint32_t tag, struct mqtt_problem problem)
+{
+    struct mqtt_work *w = c->work;
+    if (tag == 0) return;
+    struct reply *r = reply_at(w, (tag - w->first_reply) & TAG_MASK);
+    r->problem = problem;
+    r->is_due = true;
+    while (w->replies_sent < reply_count(w) && reply_at(w, w->replies_sent)->is_due &&
+           c->state == MQTT_CONNECTED)
+        send_reply(c, reply_at(w, w->replies_sent++));
+    if (2 * w->replies_sent < reply_count(w)) return;
+    dun_buf_drop_front(&w->replies, w->replies_sent * sizeof *r);
+    w->first_reply += w->replies_sent;
+    w->replies_sent = 0;
+}
+
+static void settle_error(struct mqtt_conn *c, uint32_t tag, struct dun_slice topic, dun_err e)
+{
+    struct mqtt_problem problem = {0};
+    if (e != DUN_OK && !mqtt_is_refusal(e, &problem)) {
+        mqtt_conn_fail(c, e);
+        return;
+    }
+    if (e != DUN_OK) mqtt_log_refusal(c, topic, problem);
+    settle(c, tag, problem);
+}
+
+static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message *m)
+{
+    char name[DUN_CHANNEL_MAX];
+    struct publish_request q;
+    struct mqtt_problem problem;
+    uint64_t number = c->number;
+    if (!mqtt_message_to_publish(c, m, name, &q, &problem)) {
+        mqtt_log_refusal(c, m->topic, problem);
+        settle(c, tag, problem);
+        return;
+    }
+    q.tag = tag;
+    dun_err e = publish_submit(c->session->hub, &q);
+    if (e != DUN_OK) {
+        settle_error(c, tag, m->topic, e);
+        return;
+    }
+    c->unanswered++;
+    c->is_held = c->number == number;
+}
+
+bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    const struct mqtt_message *m = &p->publish.message;
+    if (m->qos == 2 && c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id)) {
+        /* It is a repeat, unless the first copy is about to be refused. */
+        if (c->unanswered != 0) return false;
+        settle(c, owe_reply(c, MQTT_PUBREC, p->id), (struct mqtt_problem){0});
+        return true;
+    }
+    if (reply_count(c->work) >= REPLIES_MAX || !mqtt_conn_may_submit(c)) return false;
+    if (p->publish.alias != 0) {
+        mqtt_conn_refuse(
+            c, m->topic,
+            (struct mqtt_problem){MQTT_BAD_ALIAS, "this server takes no topic aliases"});
+    } else if (m->qos != 0 && c->version == MQTT_5 && c->received++ == MQTT_RECEIVE_MAX) {
+        mqtt_conn_refuse(c, m->topic,
+                         (struct mqtt_problem){MQTT_RECEIVE_MAX_EXCEEDED,
+                                               "the client has too many unreleased messages"});
+    } else {
+        if (m->qos == 2) (void)dun_u16_set_add(&mqtt_work(c)->unreleased, p->id);
+        submit(c, m->qos == 0 ? 0 : owe_reply(c, m->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p->id),
+               m);
+    }
+    return true;
+}
+
+bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    if (reply_count(c->work) >= REPLIES_MAX) return false;
+    uint32_t tag = owe_reply(c, MQTT_PUBCOMP, p->id);
+    bool known = dun_u16_set_remove(&c->work->unreleased, p->id);
+    settle(c, tag, (struct mqtt_problem){known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL});
+    return true;
+}
+
+void mqtt_publish_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
+{
+    settle_error(c, tag, dun_slice("", 0), e);
+}

@@ -1,0 +1,15 @@
+/* transport/protocol/mqtt/publish.h: the messages that a client publishes.
+ * (1) A publish is acknowledged as a success only after its commit, and in the order of arrival.
+ * (2) After a failure whose outcome is unknown, or that may have broken the run of numbers, the connection
+ *     closes. Its client then repeats all that was not acknowledged, in order. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_PUBLISH_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_PUBLISH_H
+
+#include "transport/protocol/mqtt/conn.h"
+
+/* These two return false if the packet has to wait. */
+bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p);
+bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p);
+void mqtt_publish_replied(struct mqtt_conn *c, uint32_t tag, dun_err e);
+
+#endif

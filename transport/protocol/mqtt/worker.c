@@ -1,0 +1,63 @@
+/* transport/protocol/mqtt/worker.c: see the header. */
+#include "transport/protocol/mqtt/worker.h"
+
+/* A DETACH may publish a will, so this also bounds the work of one operation. */
+enum { BATCH_COMMANDS_MAX = 128, BATCH_BYTES = 64 << 10 };
+
+dun_err mqtt_submit_commands(struct session *s, uint32_t tag, struct dun_slice commands)
+{
+    char name[DUN_CHANNEL_MAX];
+    return publish_commands(s, tag, session_channel(mqtt_root(mqtt_worker_of(s->hub)), 0, name),
+                            commands);
+}
+
+void mqtt_worker_queue(struct mqtt_worker *w, const struct session_entry *command)
+{
+    struct dun_buf bytes = {0};
+    session_entry_write(&bytes, command);
+    mp_write_bytes(&w->commands, dun_buf_view(&bytes));
+    dun_buf_deinit(&bytes);
+    session_wake(w->session);
+}
+
+static void fill_batch(struct mqtt_worker *w, struct dun_buf *batch)
+{
+    struct mp_reader r = mp_reader(dun_buf_view(&w->commands));
+    r.p += w->commands_at;
+    for (int n = 0; n < BATCH_COMMANDS_MAX && batch->len < BATCH_BYTES && !mp_at_end(&r); n++)
+        dun_buf_slice(batch, mp_read_bytes(&r, SIZE_MAX));
+    w->commands_at = (size_t)(r.p - w->commands.data);
+    if (2 * w->commands_at < w->commands.len) return;
+    dun_buf_drop_front(&w->commands, w->commands_at);
+    w->commands_at = 0;
+    if (w->commands.len == 0) dun_buf_deinit(&w->commands);
+}
+
+void mqtt_worker_flush(struct mqtt_worker *w, bool retry)
+{
+    for (uint32_t i = 0; i < MQTT_BATCHES_MAX; i++) {
+        struct mqtt_batch *b = &w->batches[i];
+        bool is_free = b->commands.len == 0;
+        if (b->in_flight || (is_free ? w->commands.len == 0 : !retry)) continue;
+        if (is_free) fill_batch(w, &b->commands);
+        b->in_flight = mqtt_submit_commands(w->session, i, dun_buf_view(&b->commands)) == DUN_OK;
+    }
+}
+
+void mqtt_worker_replied(struct session *s, uint32_t tag, const struct node_reply *r)
+{
+    struct mqtt_worker *w = s->state;
+    w->batches[tag].in_flight = false;
+    /* A cluster that is not upgraded has no sessions. After other errors, the timer tries again. */
+    if (r->err != DUN_OK && r->err != DUN_E_VERSION) return;
+    dun_buf_deinit(&w->batches[tag].commands);
+    if (w->commands.len != 0) session_wake(s);
+}
+
+bool mqtt_worker_is_idle(const struct session *s)
+{
+    const struct mqtt_worker *w = s->state;
+    for (uint32_t i = 0; i < MQTT_BATCHES_MAX; i++)
+        if (w->batches[i].commands.len != 0) return false;
+    return w->commands.len == 0;
+}

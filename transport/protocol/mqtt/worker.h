@@ -1,0 +1,53 @@
+/* transport/protocol/mqtt/worker.h: what the MQTT connections of one worker share.
+ * It is the state of the hub's resident session, which ends connections in the store after they have closed.
+ * (1) A command is repeated until it is committed, so each must be harmless to repeat and to reorder. */
+#ifndef DUN_TRANSPORT_PROTOCOL_MQTT_WORKER_H
+#define DUN_TRANSPORT_PROTOCOL_MQTT_WORKER_H
+
+#include "store/sessions/command.h"
+#include "transport/hub/client.h"
+
+enum { MQTT_BATCHES_MAX = 8 /* of commands, in flight */ };
+
+struct mqtt_worker {
+    struct session *session;
+    uint64_t id;        /* names its channel of notices; it takes another after it has missed one */
+    struct sub *cursor; /* in that channel; NULL: it has none now */
+    bool missed;        /* it may have missed a notice */
+    struct dun_buf notices;        /* of struct store_msg *, each with a reference */
+    struct dun_map conns;          /* those that have logged in and not ended, by id */
+    struct dun_map unacknowledged; /* deliveries; see deliver.c */
+    struct dun_buf commands;       /* not submitted yet; each is msgpack bytes */
+    size_t commands_at;
+    struct mqtt_batch {
+        struct dun_buf commands; /* empty: the slot is free */
+        bool in_flight;
+    } batches[MQTT_BATCHES_MAX];
+    struct dun_rate log_rate;
+    uint8_t root_len;
+    char root[DUN_NAME_MAX + 2];
+};
+
+/* NULL until the first MQTT client of @h. */
+static inline struct mqtt_worker *mqtt_worker_of(const struct hub *h)
+{
+    return h->sessions.resident == NULL ? NULL : h->sessions.resident->state;
+}
+
+/* The text that makes a topic the name of its channel. */
+static inline struct dun_slice mqtt_root(const struct mqtt_worker *w)
+{
+    return dun_slice(w->root, w->root_len);
+}
+
+/* Submits @commands for @s, which is a connection or the worker's own session. */
+dun_err mqtt_submit_commands(struct session *s, uint32_t tag,
+                             struct dun_slice commands) DUN_MUST_USE;
+/* Queues a command of the worker itself; see (1). */
+void mqtt_worker_queue(struct mqtt_worker *w, const struct session_entry *command);
+/* Submits what is queued, as far as there is room. With @retry, it also repeats what has failed. */
+void mqtt_worker_flush(struct mqtt_worker *w, bool retry);
+void mqtt_worker_replied(struct session *s, uint32_t tag, const struct node_reply *r);
+bool mqtt_worker_is_idle(const struct session *s);
+
+#endif
