@@ -132,7 +132,7 @@
 - value: service.type, service.port
   meaning: >-
     The type and port of the Service for clients and the API. The types `LoadBalancer` and `NodePort` expose every
-    route, `/api` included.
+    route, `/api` included. With `config.mqtt`, the Service also has [the ports of MQTT](../run/kubernetes.md#mqtt).
 - value: service.annotations, service.labels
   meaning: Metadata for the clients' Service.
 - value: service.loadBalancerSourceRanges, service.loadBalancerClass
@@ -162,7 +162,7 @@
   meaning: With `false`, any pod can reach all ports of the peers.
 - value: networkPolicy.clientFrom
   default: everybody
-  meaning: Who may reach the client port, written as the `from` list of a NetworkPolicy.
+  meaning: Who may reach the client port and the ports of MQTT, written as the `from` list of a NetworkPolicy.
 - value: networkPolicy.adminFrom
   default: pods whose label `app.kubernetes.io/name` is `prometheus` or `prometheus-agent`, in any namespace
   meaning: >-

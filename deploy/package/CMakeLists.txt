@@ -57,8 +57,9 @@ set(CPACK_PACKAGE_CONTACT "Dunlin authors <maintainers@dunlin.example>" CACHE ST
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "real-time messaging cluster for browsers and devices")
 set(CPACK_PACKAGE_DESCRIPTION
     "Pushes live data from a backend to many browsers, phones and devices, over
-WebSocket, Server-Sent Events and HTTP. Three to seven peers find each other
-by gossip and replicate every message, so clients lose nothing when one dies.
+WebSocket, Server-Sent Events, HTTP and MQTT. Three to seven peers find each
+other by gossip and replicate every message, so clients lose nothing when one
+dies.
 .
 This package has the peer with its service, the tool dunlin, its benchmarks,
 and a script that restarts the peers of a live cluster one by one.")

@@ -45,6 +45,9 @@ store:
 # Its record with the key EURUSD is a message in /prices/EURUSD, where every client whose token names a
 # user may subscribe. Passwords and TLS: see the manual.
 
+# For MQTT on port 1883, add mqtt: {namespace: "@mqtt", users_file: /etc/dunlin/mqtt-users.yaml}
+# and the namespace {name: "@mqtt"} below. Users, rights and TLS: /usr/share/doc/dunlin/docs/build/mqtt.md
+
 namespaces:
   # All channels without a "name:" in front. Clients whose token names a user may subscribe, and get
   # what they missed while they were away, up to five minutes or 10,000 messages.

@@ -29,14 +29,16 @@ from containers import (
 )
 
 
-def read_compose(secrets):
-    """Returns the services as Compose resolves them with these secrets in .env."""
+def read_compose(secrets, files=("compose.yaml",)):
+    """Returns the services as Compose resolves them from these files, with these secrets in .env."""
     has_plugin = shutil.which("docker") and attempt("docker", "compose", "version").returncode == 0
     command = ["docker", "compose", "config"] if has_plugin else ["docker-compose", "config"]
-    project = WORK / "project"
+    project = WORK / f"project-{len(files)}"
     project.mkdir()
-    shutil.copy(REPOSITORY / "compose.yaml", project)
+    for file in files:
+        shutil.copy(REPOSITORY / file, project)
     env = {name: value for name, value in os.environ.items() if not name.startswith("DUNLIN_")}
+    env["COMPOSE_FILE"] = ":".join(files)
     for missing in secrets:
         others = {name: value for name, value in secrets.items() if name != missing}
         refused = attempt(*command, cwd=project, env=env | others)
@@ -74,7 +76,7 @@ class Container:
         spec["process"].update(
             terminal=False,
             user={"uid": uid, "gid": gid},
-            args=[*self.image["Entrypoint"], *self.service["command"], *arguments],
+            args=[*(self.service.get("entrypoint") or self.image["Entrypoint"]), *self.service["command"], *arguments],
             env=[*self.image["Env"], *variables],
             capabilities={},
             rlimits=[],
@@ -261,6 +263,35 @@ def check_kafka(n1):
     print("librdkafka runs and resolves the broker's name")
 
 
+def check_mqtt(peers, secrets):
+    """The same peers and volumes, with compose.mqtt.yaml. All run with it when this ends."""
+    assert all(set(published_ports(peer.service)) == {8000, 7948} for peer in peers), "MQTT is opt-in"
+    password = "a-password-for-devices"
+    services = read_compose(secrets | {"MQTT_PASSWORD": password}, ("compose.yaml", "compose.mqtt.yaml"))
+    for port, peer in enumerate(peers, 1883):
+        if peer.process.poll() is None:
+            assert peer.stop("TERM") == 0
+        peer.service = services[peer.name]
+        assert published_ports(peer.service)[1883] == f"127.0.0.1:{port}"
+        assert all(path in str(peer.service["volumes"]) for path in ("container/mqtt.yaml", "/etc/dunlin/mqtt.yaml"))
+        (peer.bundle / "etc").mkdir(mode=0o755)
+        shutil.copy(REPOSITORY / "deploy/container/mqtt.yaml", peer.bundle / "etc")
+        run("chown", "-R", peer.image["User"], peer.bundle / "etc")
+        peer.start(mounts={"/etc/dunlin": peer.bundle / "etc"})
+    for peer in peers:
+        until(f"{peer.name} is ready with MQTT", peer.is_ready)
+
+    def client(program, peer, *words):
+        return attempt(program, "-h", peer.address, "-u", "device", "-t", "door", *words)
+
+    kept = ["-m", "open", "-q", "1", "-r"]
+    until("n1 takes a message", lambda: client("mosquitto_pub", peers[0], "-P", password, *kept).returncode == 0)
+    read = ["-P", password, "-C", "1", "-W", "5"]
+    until("n3 has it", lambda: client("mosquitto_sub", peers[2], *read).stdout == "open\n")
+    assert client("mosquitto_pub", peers[0], "-P", "wrong", *kept).returncode != 0
+    print("with compose.mqtt.yaml, n3 serves a retained message that n1 took")
+
+
 def main():
     image = unpack_image()
     tool = ["chroot", ROOT, "/usr/bin/dunlin"]
@@ -278,6 +309,7 @@ def main():
         check_tls_and_return(peers[0], read)
         check_backup_and_restore(peers)
         check_kafka(peers[0])
+        check_mqtt(peers, secrets)
     except BaseException:
         for peer in peers:
             print(f"--- {peer.name}:", *peer.log().splitlines()[-30:], sep="\n")

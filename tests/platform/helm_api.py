@@ -88,6 +88,30 @@ def check_refusals():
     print("misspelt keys of config, and values without an effect, are refused")
 
 
+def check_mqtt():
+    def ports(*values):
+        """Returns what the Service, the edges and the policy's rule for clients have beyond their usual ports."""
+        parts = list(yaml.safe_load_all(helm("template", "dunlin", CHART, *REQUIRED, *values)))
+        spec = {part["kind"]: part.get("spec") for part in parts if part["metadata"]["name"] != "dunlin-voter"}
+        (service,) = (part for part in parts if (part["kind"], part["metadata"]["name"]) == ("Service", "dunlin"))
+        (container,) = spec["Deployment"]["template"]["spec"]["containers"]
+        return (
+            {port["targetPort"]: port["port"] for port in service["spec"]["ports"][1:]},
+            {port["name"]: port["containerPort"] for port in container["ports"][4:]},
+            [port["port"] for port in spec["NetworkPolicy"]["ingress"][1]["ports"][1:]],
+        )
+
+    on = "--set=config.mqtt.namespace=@mqtt"
+    assert ports() == ports(on, "--set=config.mqtt.listen=none") == ({}, {}, [])
+    assert ports(on) == ({"mqtt": 1883}, {"mqtt": 1883}, [1883])
+    more = "--set=config.mqtt.listen=[::]:1900,config.mqtt.tls_listen=:8883,config.mqtt.proxy_protocol=:8884"
+    published = {"mqtt": 1900, "mqtt-tls": 8883}
+    assert ports(on, more) == (published, published | {"mqtt-proxy": 8884}, [1900, 8884, 8883])
+    notes = helm("install", "dunlin", CHART, *REQUIRED, "--dry-run=client", on, more).split("\nNOTES:\n")[1]
+    assert f"mqtts://dunlin.{NAMESPACE}.svc:8883\n" in notes, notes
+    print("the ports of MQTT follow config, and are closed without it")
+
+
 def check_documented_examples():
     pages = "".join((REPOSITORY / page).read_text() for page in ("docs/run/kubernetes.md", "docs/reference/chart.md"))
     examples = re.findall(r"```yaml\n(.*?)```", pages, re.S)
@@ -322,6 +346,7 @@ def check_every_shrink_is_guarded():
 
 check_values()
 check_names_and_families()
+check_mqtt()
 check_refusals()
 check_ingress()
 check_cloud_balancers()

@@ -44,6 +44,8 @@ config:
       history_size: 1000
       history_ttl: 300s
       force_recovery: true
+  # For MQTT, add the namespace {name: "@mqtt"} above, and the line below. The Service then has its ports too.
+  # mqtt: {namespace: "@mqtt"}
 
 # A Secret of type kubernetes.io/tls. With it, the peers themselves speak TLS to clients. A renewal needs no restart.
 tlsSecret: ""

@@ -175,3 +175,18 @@ story('the file of the package serves, once its three secrets are filled in', as
   assert.equal(stranger.status, 403);
   assert.equal((await run(dunlin, [...pub, '--api-key', 'wrong']).exited).status, 1);
 });
+
+story('the file of the package has no MQTT, until you follow its comment', async () => {
+  const [dir, secret] = [scratchDir(), randomBytes(32).toString('hex')];
+  const packaged = readFileSync(new URL('../../../deploy/package/dunlin.yaml', import.meta.url), 'utf8')
+    .replaceAll('/etc/dunlin', dir).replaceAll('"..."', `"${secret}"`).replace('dir: /var/lib/dunlin', '');
+  const [, section, namespace] = packaged.match(/add (mqtt: .*)\n# and the namespace (\{.*?\})/);
+  writeFileSync(join(dir, 'cluster.key'), (await run(dunlin, ['keygen']).exited).stdout, { mode: 0o600 });
+  writeFileSync(join(dir, 'mqtt-users.yaml'), `sensor: {password: "${secret}"}\n`, { mode: 0o600 });
+  for (const [text, isOn] of [[packaged, false], [`${packaged}  - ${namespace}\n${section}\n`, true]]) {
+    writeFileSync(join(dir, 'packaged.yaml'), text);
+    const { status, stdout, stderr } = await run(dunlind, ['--print-config', '--config', join(dir, 'packaged.yaml')]).exited;
+    assert.equal(status, 0, stderr);
+    assert.equal(/^ {2}namespace: "@mqtt"/m.test(stdout), isOn, stdout);
+  }
+});

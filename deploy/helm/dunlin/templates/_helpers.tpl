@@ -80,6 +80,18 @@ labels:
 {{- join "," $names -}}
 {{- end }}
 
+{{/* The ports of the MQTT listeners in `config`, by their names. There are none while MQTT is off. */}}
+{{- define "dunlin.mqttPorts" -}}
+{{- $mqtt := .Values.config.mqtt | default dict -}}
+{{- if $mqtt.namespace -}}
+{{- range $name, $address := dict "mqtt" ($mqtt.listen | default ":1883") "mqtt-tls" $mqtt.tls_listen "mqtt-proxy" $mqtt.proxy_protocol -}}
+{{- with regexFind ":[0-9]+$" (toString $address) | trimPrefix ":" | atoi }}
+{{ $name }}: {{ . }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
 {{/* Keeps two releases with one key apart. A name has at most 63 bytes, so a longer one ends in a hash. */}}
 {{- define "dunlin.clusterName" -}}
 {{- $name := dig "cluster" "name" (printf "%s.%s" .Release.Namespace .Release.Name) .Values.config | toString -}}

@@ -154,6 +154,9 @@ spec:
         - {name: gossip, containerPort: 7946}
         - {name: replication, containerPort: 7947}
         - {name: admin, containerPort: 7948}
+        {{- range $port, $number := include "dunlin.mqttPorts" $root | fromYaml }}
+        - {name: {{ $port }}, containerPort: {{ $number }}}
+        {{- end }}
       {{- range $kind, $probe := include "dunlin.probes" . | fromYaml }}
       {{ $kind }}:
         {{- mergeOverwrite $probe (get $values $kind | default dict) | toYaml | nindent 8 }}

@@ -29,6 +29,9 @@ spec:
         {{- range without (compact $ports | uniq) "8000" "0" }}
         - {port: {{ . }}}
         {{- end }}
+        {{- range include "dunlin.mqttPorts" . | fromYaml }}
+        - {port: {{ . }}}
+        {{- end }}
       {{- with $policy.clientFrom }}
       from:
         {{- toYaml . | nindent 8 }}

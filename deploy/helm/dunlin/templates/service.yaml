@@ -46,3 +46,9 @@ spec:
       {{- with $service.nodePort }}
       nodePort: {{ . }}
       {{- end }}
+    {{- /* Whoever reaches the port for the PROXY protocol can claim any address, so it is not published here. */}}
+    {{- range $port, $number := omit (include "dunlin.mqttPorts" . | fromYaml) "mqtt-proxy" }}
+    - name: {{ $port }}
+      port: {{ $number }}
+      targetPort: {{ $port }}
+    {{- end }}
