@@ -35,7 +35,7 @@ set(also_at_edge abuse current_reads limits namespaces reload reload_states)
 set(not_at_edge app_publishers
                 backend_servers certificates example_pages examples key_sets ktls providers standards
                 tutorial)
-list(APPEND not_at_edge backend_calls backend_failover)
+list(APPEND not_at_edge backend_calls backend_failover example_mqtt)
 # These bring other clients to what protocol, transports and http_api do at an edge in the gate.
 set(long_at_edge app_recipes browser client_fallback client_name comeback openapi sdks)
 function(dun_e2e_test name timeout)
@@ -244,6 +244,7 @@ dun_e2e_test(client_fallback 400 LOAD 2)
 dun_e2e_test(comeback 900 LOAD 2)
 dun_e2e_test(examples 200 LOAD 2)
 dun_e2e_test(example_pages 300 LOAD 2)
+dun_e2e_test(example_mqtt 300 LOAD 2)
 dun_e2e_test(differential 1800 LOAD 2 LONG ONLINE) # builds Centrifugo
 dun_e2e_test(openapi 1800 LOAD 4)
 
