@@ -44,6 +44,7 @@ packages_test=(
     netcat-openbsd nftables nginx
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
     chromium
+    mosquitto-clients python3-paho-mqtt # real clients of MQTT
     protobuf-compiler # for the SDKs, tests/e2e/sdk
     golang-go php-cli php-curl # for docs/build/recipes.md
     ssh socat # for the hosts of docs/run/production.md

@@ -17,7 +17,7 @@ set(first_tier
     # channels
     last_values patterns conflation presence filters delta server_subs
     # protocols and clients
-    protocol protobuf compression sse transports http_api server_api node_client proxy_protocol app_recipes
+    protocol protobuf compression sse transports http_api server_api node_client proxy_protocol app_recipes mqtt
     # security and limits
     tls tokens token_keys backend limits
     # operation
@@ -31,6 +31,8 @@ add_dependencies(first_tier false_disk)
 #
 # Each test in protocol/ is also NAME_at_edge, in which all its peers are edges, and so are these:
 set(also_at_edge abuse current_reads limits namespaces reload reload_states)
+list(APPEND also_at_edge mqtt_clients mqtt_connections mqtt_logins mqtt_malformed mqtt_messages mqtt_retained
+                         mqtt_transports)
 # These test what a peer does before it looks at a channel, or only the client's side. Its role plays no part.
 set(not_at_edge app_publishers
                 backend_servers certificates example_pages examples key_sets ktls providers standards
@@ -38,6 +40,7 @@ set(not_at_edge app_publishers
 list(APPEND not_at_edge backend_calls backend_failover example_mqtt)
 # These bring other clients to what protocol, transports and http_api do at an edge in the gate.
 set(long_at_edge app_recipes browser client_fallback client_name comeback openapi sdks)
+list(APPEND long_at_edge mqtt_clients mqtt_malformed mqtt_transports)
 function(dun_e2e_test name timeout)
   cmake_parse_arguments(ARG "ALONE;ONLINE;LONG" "WITH;LOAD;LOCK" "GATE;FULL" ${ARGN})
   set(options ${ARG_UNPARSED_ARGUMENTS})
@@ -182,6 +185,16 @@ dun_e2e_test(backend_servers 300 FULL asan tsan)
 dun_e2e_test(standards 200 FULL asan)
 dun_e2e_test(transports 400 LOAD 2 GATE asan FULL tsan)
 dun_e2e_test(proxy_protocol 200 GATE asan FULL tsan)
+
+# MQTT, by the statements of its standards.
+dun_e2e_test(mqtt 100)
+dun_e2e_test(mqtt_connections 200 GATE asan FULL tsan)
+dun_e2e_test(mqtt_malformed 200 GATE asan)
+dun_e2e_test(mqtt_messages 200 FULL asan tsan)
+dun_e2e_test(mqtt_retained 200 FULL asan tsan)
+dun_e2e_test(mqtt_transports 200 FULL asan)
+dun_e2e_test(mqtt_logins 200 FULL asan)
+dun_e2e_test(mqtt_clients 200)
 
 # Operating a cluster. `reload` allows no reconnect.
 dun_e2e_test(reload 200 LOAD 4 GATE asan tsan)
