@@ -228,10 +228,12 @@ static bool peer_is_alive(const void *swim, const char *name, uint64_t boot)
 }
 
 /* Returns the operation that the sessions of @group need next, or NULL. */
-static struct dun_blob *clean_sessions(struct node *n, uint32_t group)
+static struct dun_blob *clean_sessions(struct node *n, uint32_t group, uint64_t clock_ms)
 {
-    const struct sessions_judge judge = {
-        .is_alive = peer_is_alive, .ctx = n->peers.swim, .now_ms = groups_stamp(&n->groups)};
+    const struct sessions_judge judge = {.is_alive = peer_is_alive,
+                                         .ctx = n->peers.swim,
+                                         .now_ms = groups_stamp(&n->groups),
+                                         .clock_ms = clock_ms};
     struct dun_buf *op = local_scratch(&n->local);
     /* A primary that is cut off takes all others for dead. */
     if (!n->peers.hears_majority || !store_sessions_clean(n->local.config.store, group, &judge, op))
@@ -266,7 +268,7 @@ static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
         if (more) break;
         drops[count++] = local_encode(&n->local, &op);
     }
-    if (count < room && (drops[count] = clean_sessions(n, group)) != NULL) {
+    if (count < room && (drops[count] = clean_sessions(n, group, pass.now_ms)) != NULL) {
         count++;
         more = true;
     }

@@ -66,7 +66,7 @@ void store_group_move(struct store_group *to, struct store_group *from)
 struct store_use store_group_use(const struct store_group *g)
 {
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
-    uint64_t state_bytes = g->values.bytes + (g->sessions != NULL ? g->sessions->bytes : 0);
+    uint64_t state_bytes = g->values.bytes + session_table_bytes(g->sessions);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
     return (struct store_use){.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
                                        key_bytes + store_versions_bytes(&g->versions) +

@@ -1,6 +1,6 @@
 /* store/op.c: see the header. Per type, after the four common elements:
  *   PUBLISH  by id: unanswered, born; channel, key, data, tags, info; with a fence, also
- *            [connection, number, boot, has commands, state full]; unless it is plain, also
+ *            [connection, number, boot, packet id, has commands, state full]; unless it is plain, also
  *            skip, version, its epoch; if it is kept as a value, also state full, lifetime
  *   DROP     until, keys before, [channel, ...]
  *   EPOCH    epoch
@@ -25,7 +25,7 @@ enum {
     OP_BY_ID_ELEMENTS = 2,
     OP_SEAL_ELEMENTS = 7,
     OP_MEMBER_ELEMENTS = 3,
-    OP_FENCE_ELEMENTS = 5,
+    OP_FENCE_ELEMENTS = 6,
     OP_ELEMENTS_MAX = 17,
     OP_HEAD_MAX = 64, /* tags and integers of the longest head */
 };
@@ -78,6 +78,7 @@ static void encode_fence(const struct store_fence *f, struct dun_buf *out)
     mp_write_uint(out, f->conn);
     mp_write_uint(out, f->number);
     mp_write_uint(out, f->boot);
+    mp_write_uint(out, f->packet_id);
     mp_write_bool(out, f->has_commands);
     mp_write_bool(out, f->state_full);
 }
@@ -164,9 +165,11 @@ static bool decode_fence(struct mp_reader *r, struct store_op *out)
     f->conn = mp_read_uint(r);
     f->number = mp_read_uint(r);
     f->boot = mp_read_uint(r);
+    uint64_t packet_id = mp_read_uint(r);
+    f->packet_id = (uint16_t)packet_id;
     f->has_commands = mp_read_bool(r);
     f->state_full = mp_read_bool(r);
-    return count == OP_FENCE_ELEMENTS && store_fence_is_set(f) &&
+    return count == OP_FENCE_ELEMENTS && packet_id <= UINT16_MAX && store_fence_is_set(f) &&
            pattern_in_tree(out->publish.channel);
 }
 

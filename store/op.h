@@ -30,11 +30,12 @@ enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 /* Ties a publish in a tree to the connection of a session; see sessions/apply.h. All zeros: it has none. */
 struct store_fence {
     uint64_t conn;
-    uint64_t
-        number;    /* counts the connection's publishes and commands; 0 only with `has_commands` */
-    uint64_t boot; /* with `has_commands`: of the origin, which sets it */
-    bool has_commands; /* the data is for the table of sessions, and is not published */
-    bool state_full;   /* the sessions must not grow; the origin decides */
+    /* Counts the connection's publishes and commands. It is 0 only with `has_commands`. */
+    uint64_t number;
+    uint64_t boot;      /* with `has_commands`: of the origin, which sets it */
+    uint16_t packet_id; /* not 0: the session keeps it until it is released */
+    bool has_commands;  /* the data is for the table of sessions, and is not published */
+    bool state_full;    /* the sessions must not grow; the origin decides */
 };
 
 static inline bool store_fence_is_set(const struct store_fence *f)

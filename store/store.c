@@ -303,10 +303,8 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     struct dun_slice name = op->publish.channel, key = op->publish.key;
     const struct store_fence *fence = &op->publish.options.fence;
     struct store_key_id id;
-    if (!sessions_admit(g, fence)) {
-        out->err = DUN_E_CONFLICT;
-        return;
-    }
+    if (fence->number != 0) out->err = sessions_admit(g, fence);
+    if (out->err != DUN_OK) return;
     if (fence->has_commands) {
         apply_commands(s, g, op, out);
         return;
@@ -335,6 +333,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     } else {
         publish_to_log(s, g, op, body, out);
     }
+    if (fence->packet_id != 0 && out->err == DUN_OK) sessions_published(g, fence);
     if (key.len != 0 && out->msg != NULL)
         store_idempotency_add(&g->keys, s->hash_key, &id, out->seq, out->epoch, g->clock_ms);
 }

@@ -108,11 +108,9 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
     mp_write_bytes(b, dun_buf_view(&g->intent));
 }
 
-static void write_sessions(struct store_stream_out *o, const struct session_table *t)
+static struct dun_buf *session_record(void *o)
 {
-    if (t == NULL || !rules_snapshot_has_sessions()) return;
-    DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn)
-        session_write(table_record(o, STORE_RECORD_SESSION), r);
+    return table_record(o, STORE_RECORD_SESSION);
 }
 
 static void hold_values(struct store_stream_out *o, const struct store_values *t)
@@ -131,7 +129,8 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     write_tables(o, &s->groups[group], op);
     if (s->new_formats && s->groups[group].skips != NULL && rules_snapshot_has_skips())
         store_write_skips(table_record(o, STORE_RECORD_SKIPS), &s->groups[group]);
-    write_sessions(o, s->groups[group].sessions);
+    if (rules_snapshot_has_sessions())
+        session_table_write(s->groups[group].sessions, &(struct session_sink){session_record, o});
     hold_values(o, &s->groups[group].values);
     store_walk_begin(&o->walk, &s->groups[group], s->namespace_count);
     return o;

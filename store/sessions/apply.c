@@ -4,90 +4,105 @@
 #include "base/name.h"
 #include "store/pattern.h"
 #include "store/sessions/rules.h"
-#include "store/sessions/table.h"
+#include "store/sessions/subs.h"
+#include "store/tree.h"
 
-enum { SMALL_WILL_MAX = 1024 /* such a will is taken even if state memory is full */ };
+/* So much is taken even if state memory is full, because ordinary clients cannot work without it. */
+enum { SMALL_WILL_MAX = 1024, FEW_UNRELEASED = 64 };
 
-/* One operation with commands. */
-struct run {
-    struct session_table *table;
-    const struct store_fence *fence;
-    struct dun_slice root;
-    struct store_result *result;
-    struct dun_buf *publishes;
-};
-
-bool sessions_admit(struct store_group *g, const struct store_fence *fence)
+dun_err sessions_admit(struct store_group *g, const struct store_fence *fence)
 {
-    if (fence->number == 0) return true;
+    if (fence->number == 0) return DUN_OK;
     struct session_record *r = session_of_conn(g->sessions, fence->conn);
-    if (r == NULL || r->owner == NULL) return !rules_fence_refuses(true);
-    if (rules_number_refuses(fence->number != r->number + 1)) return false;
+    if (r == NULL || r->owner == NULL) return rules_fence_refuses(true) ? DUN_E_CONFLICT : DUN_OK;
+    if (rules_number_refuses(fence->number != r->number + 1)) return DUN_E_CONFLICT;
     r->number = fence->number;
-    return true;
+    bool has_many = r->state != NULL && r->state->unreleased.count >= FEW_UNRELEASED;
+    return fence->packet_id != 0 && fence->state_full && has_many ? DUN_E_STATE_FULL : DUN_OK;
 }
 
-/* Sends @notice to the worker that serves @r. */
-static void notify(const struct run *run, const struct session_record *r,
-                   const struct session_entry *notice)
+void sessions_published(struct store_group *g, const struct store_fence *fence)
 {
-    char name[DUN_CHANNEL_MAX];
-    struct dun_buf data = {0}, bytes = {0};
-    session_entry_write(&data, notice);
-    struct store_op op = {
-        .type = STORE_OP_PUBLISH,
-        .publish = {.channel = session_channel(session_key_of(r).root, r->owner->worker, name),
-                    .data = dun_buf_view(&data)}};
-    store_op_encode(&op, &bytes);
-    mp_write_bytes(run->publishes, dun_buf_view(&bytes));
-    dun_buf_deinit(&data);
-    dun_buf_deinit(&bytes);
+    if (!rules_publish_records_identifier()) return;
+    struct session_record *r = session_of_conn(g->sessions, fence->conn);
+    if (r != NULL && r->state != NULL)
+        session_state_set_unreleased(&g->sessions->states, r->state, fence->packet_id, true);
 }
 
-static void publish_will(const struct run *run, struct session_record *r)
+/* ---- the end of a connection, and of a session ---- */
+
+static bool is_persistent(const struct session_record *r)
 {
-    if (r->will != NULL) mp_write_bytes(run->publishes, dun_blob_slice(r->will));
-    session_set_will(run->table, r, dun_slice("", 0));
+    return r->state != NULL && r->state->expiry_s != 0;
 }
 
-static void take_over(const struct run *run, struct session_record *r)
+static void end_session(struct session_run *run, struct session_record *r)
 {
-    notify(run, r, &(struct session_entry){.type = SESSION_TAKEN_OVER, .conn = r->by_conn.hash});
-    if (!rules_takeover_ends_connection()) {
-        dun_map_remove(&run->table->by_key, &r->by_key);
-        dun_map_insert(&run->table->by_key, &r->by_key, r->by_conn.hash);
-        return;
-    }
-    publish_will(run, r);
+    session_publish_will(run, r);
     session_remove(run->table, r);
 }
 
-static dun_err attach(const struct run *run, const struct session_entry *e)
+/* Does what is due for @r, which has no connection. Returns NULL if its session has ended. */
+static struct session_record *follow_clock(struct session_run *run, struct session_record *r)
 {
-    struct session_table *t = run->table;
-    struct session_key key = {run->root, e->user, e->client};
-    uint64_t conn = run->fence->conn;
-    if (conn == 0 || e->worker == 0 || !dun_name_ok(e->peer) || !session_key_is_valid(key) ||
-        !session_will_is_valid(run->root, e->will) || session_of_conn(t, conn) != NULL)
-        return DUN_E_MALFORMED;
-    if (run->fence->state_full && e->will.len > SMALL_WILL_MAX) return DUN_E_STATE_FULL;
-    struct session_record *r = session_find(t, key);
-    if (r != NULL) take_over(run, r);
-    r = session_add(t, key, conn);
-    (void)session_set_owner(t, r, e->worker, run->fence->boot, e->peer);
-    session_set_will(t, r, e->will);
-    return DUN_OK;
+    const struct session_state *s = r->state;
+    if (run->clock_ms >= s->left_ms + s->expiry_s * 1000ULL) {
+        end_session(run, r);
+        return NULL;
+    }
+    if (run->clock_ms >= s->left_ms + s->will_delay_s * 1000ULL) session_publish_will(run, r);
+    session_schedule(run->table, r);
+    return r;
 }
 
-static void detach(const struct run *run, const struct session_entry *e)
+/* The client may have got the messages up to @sent_to. Returns as follow_clock(). */
+static struct session_record *end_connection(struct session_run *run, struct session_record *r,
+                                             uint64_t sent_to)
+{
+    if (!is_persistent(r)) {
+        end_session(run, r);
+        return NULL;
+    }
+    session_leave_owner(run->table, r);
+    session_state_leave_slots(&run->table->states, r->state);
+    if (sent_to > run->head) sent_to = run->head;
+    if (sent_to > r->state->sent_to) r->state->sent_to = sent_to;
+    r->state->left_ms = run->clock_ms;
+    return follow_clock(run, r);
+}
+
+static void detach(struct session_run *run, const struct session_entry *e)
 {
     struct session_record *r = session_of_conn(run->table, e->conn);
     if (r == NULL || r->owner == NULL) return;
-    if ((e->flags & SESSION_WITH_WILL) != 0) publish_will(run, r);
-    session_remove(run->table, r);
+    if ((e->flags & SESSION_WITH_WILL) == 0) session_set_will(run->table, r, dun_slice("", 0));
+    if ((e->flags & SESSION_NEW_EXPIRY) != 0 && is_persistent(r))
+        r->state->expiry_s = (uint32_t)e->expiry_s;
+    (void)end_connection(run, r, e->sent_to);
 }
 
-static void retire(const struct run *run, uint64_t worker)
+/* Returns as follow_clock(). */
+static struct session_record *take_over(struct session_run *run, struct session_record *r)
+{
+    session_notify(run, r, (struct session_entry){.type = SESSION_TAKEN_OVER});
+    if (rules_takeover_ends_connection()) return end_connection(run, r, run->head);
+    dun_map_remove(&run->table->by_key, &r->by_key);
+    dun_map_insert(&run->table->by_key, &r->by_key, r->by_conn.hash);
+    return NULL;
+}
+
+static dun_err remove_session(struct session_run *run, const struct session_entry *e)
+{
+    struct session_key key = {run->root, e->user, e->client};
+    struct session_record *r = session_find(run->table, key);
+    if (r == NULL) return DUN_OK;
+    if (r->owner != NULL) session_notify(run, r, (struct session_entry){.type = SESSION_REMOVED});
+    end_session(run, r);
+    run->found = true;
+    return DUN_OK;
+}
+
+static void retire(struct session_run *run, uint64_t worker)
 {
     const struct session_record *any = NULL;
     DUN_MAP_EACH (o, &run->table->owners, struct session_owner, node) {
@@ -99,17 +114,105 @@ static void retire(const struct run *run, uint64_t worker)
                 break;
             }
     }
-    if (any != NULL) notify(run, any, &(struct session_entry){.type = SESSION_RETIRED});
+    if (any != NULL) session_notify(run, any, (struct session_entry){.type = SESSION_RETIRED});
 }
 
-static dun_err apply_entry(const struct run *run, const struct session_entry *e)
+/* ---- the beginning of a connection ---- */
+
+/* Tells the new connection of @r what its session has. */
+static void resume(struct session_run *run, struct session_record *r)
 {
+    struct session_state *s = r->state;
+    session_state_set_due(&run->table->states, s, 0);
+    session_state_leave_slots(&run->table->states, s);
+    for (uint32_t i = 0; i < s->sub_count; i++)
+        session_notify(run, r, session_sub_entry(s->subs[i]));
+    for (uint32_t i = 0; i < s->unreleased.count; i++)
+        session_notify(
+            run, r, (struct session_entry){.type = SESSION_UNRELEASED, .id = s->unreleased.at[i]});
+    session_notify(run, r,
+                   (struct session_entry){.type = SESSION_RESUMED,
+                                          .flags = s->epoch != run->epoch ? SESSION_NEW_EPOCH : 0,
+                                          .seq = run->head,
+                                          .sent_to = s->sent_to});
+    run->found = true;
+}
+
+static dun_err attach(struct session_run *run, const struct session_entry *e)
+{
+    struct session_table *t = run->table;
+    struct session_key key = {run->root, e->user, e->client};
+    uint64_t conn = run->fence->conn;
+    if (conn == 0 || e->worker == 0 || !dun_name_ok(e->peer) || !session_key_is_valid(key) ||
+        !session_will_is_valid(run->root, e->will) || session_of_conn(t, conn) != NULL ||
+        e->expiry_s > UINT32_MAX || e->delay_s > UINT32_MAX)
+        return DUN_E_MALFORMED;
+    struct session_record *r = session_find(t, key);
+    bool grows =
+        e->will.len > SMALL_WILL_MAX || (e->expiry_s != 0 && (r == NULL || !is_persistent(r)));
+    if (run->fence->state_full && grows) return DUN_E_STATE_FULL;
+    if (r != NULL) r = r->owner != NULL ? take_over(run, r) : follow_clock(run, r);
+    if (r != NULL && (e->flags & SESSION_CLEAN) != 0) {
+        end_session(run, r);
+        r = NULL;
+    }
+    if (r == NULL)
+        r = session_add(t, key, conn);
+    else
+        session_set_conn(t, r, conn);
+    (void)session_set_owner(t, r, e->worker, run->fence->boot, e->peer);
+    session_set_will(t, r, e->will); /* this cancels one that is delayed */
+    if (r->state != NULL) resume(run, r);
+    if (r->state == NULL && e->expiry_s == 0) return DUN_OK;
+    struct session_state *s = session_state_of(t, r);
+    s->epoch = run->epoch;
+    s->expiry_s = (uint32_t)e->expiry_s;
+    s->will_delay_s = (uint32_t)e->delay_s;
+    return DUN_OK;
+}
+
+/* ---- commands ---- */
+
+/* These change the session of the connection that the fence has admitted. */
+static dun_err apply_fenced(struct session_run *run, const struct session_entry *e)
+{
+    struct session_states *all = &run->table->states;
+    struct session_record *r = session_of_conn(run->table, run->fence->conn);
+    if (run->fence->number == 0 || r == NULL || r->owner == NULL) return DUN_E_MALFORMED;
+    if (r->state == NULL) session_state_of(run->table, r)->epoch = run->epoch;
+    if (e->type == SESSION_SUBSCRIBE) return session_subscribe(run, r, e);
+    struct session_sub *sub = session_sub_find(r->state, e->id);
+    if (e->type == SESSION_UNSUBSCRIBE && sub != NULL) session_sub_remove(all, sub);
+    if (e->type == SESSION_RELEASE)
+        session_state_set_unreleased(all, r->state, (uint16_t)e->id, false);
+    if (e->type == SESSION_CLEAR) session_state_clear(all, r->state);
+    return DUN_OK;
+}
+
+static dun_err apply_entry(struct session_run *run, const struct session_entry *e)
+{
+    struct session_record *r = session_of_conn(run->table, e->conn);
     switch (e->type) {
     case SESSION_ATTACH: return attach(run, e);
     case SESSION_DETACH: detach(run, e); return DUN_OK;
     case SESSION_RETIRE: retire(run, e->worker); return DUN_OK;
+    case SESSION_REMOVE: return remove_session(run, e);
+    case SESSION_DUE:
+        if (r != NULL && r->owner == NULL) (void)follow_clock(run, r);
+        return DUN_OK;
+    case SESSION_SAVE:
+    case SESSION_SAVE_SLOT: session_save(run, e); return DUN_OK;
+    case SESSION_SUBSCRIBE:
+    case SESSION_UNSUBSCRIBE:
+    case SESSION_RELEASE:
+    case SESSION_CLEAR: return apply_fenced(run, e);
     case SESSION_TAKEN_OVER:
+    case SESSION_REMOVED:
     case SESSION_RETIRED:
+    case SESSION_UNRELEASED:
+    case SESSION_RESUMED:
+    case SESSION_LENT:
+    case SESSION_RECALLED:
     case SESSION_ENTRY_TYPES: break;
     }
     return DUN_E_MALFORMED;
@@ -121,16 +224,20 @@ void sessions_apply(const struct store *s, struct store_group *g, const struct s
     struct dun_slice channel = op->publish.channel;
     struct mp_reader in = mp_reader(op->publish.data);
     if (g->sessions == NULL) g->sessions = session_table_create(s->hash_key);
-    const struct run run = {.table = g->sessions,
-                            .fence = &op->publish.options.fence,
-                            .root = dun_slice(channel.data, pattern_root_len(channel)),
-                            .result = out,
-                            .publishes = publishes};
-    out->seq = STORE_SEQ_SKIPPED;
+    struct session_run run = {.table = g->sessions,
+                              .fence = &op->publish.options.fence,
+                              .root = dun_slice(channel.data, pattern_root_len(channel)),
+                              .clock_ms = g->clock_ms,
+                              .epoch = g->epoch,
+                              .head = tree_head(g),
+                              .publishes = publishes};
     for (struct session_entry e; out->err == DUN_OK && session_entry_read(&in, &e);)
         out->err = apply_entry(&run, &e);
+    session_lend_slots(&run);
+    session_flush_notices(&run);
     if (!mp_ok(&in)) out->err = DUN_E_MALFORMED;
+    if (out->err == DUN_OK && run.refused) out->err = DUN_E_STATE_FULL;
     /* A request that is recorded without a position counts as refused. */
-    if (out->err != DUN_OK) out->seq = 0;
+    out->seq = out->err != DUN_OK ? 0 : run.found ? SESSION_FOUND : SESSION_DONE;
     out->epoch = out->err == DUN_OK ? g->epoch : 0;
 }

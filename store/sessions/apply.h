@@ -1,14 +1,16 @@
 /* store/sessions/apply.h: what operations do to a group's sessions. Only store/ may include this.
  * (1) A publish or command with a running number counts only if its connection has a session, and if that
  *     number is the connection's next. It uses the number up, even if it is then refused for lack of room.
- * (2) A will is published by the operation that ends its connection, and so at most once. */
+ * (2) A will is published by the operation that ends its connection or its delay, and so at most once.
+ * (3) A publish with QoS 2 and the record of its identifier are one operation. */
 #ifndef DUN_STORE_SESSIONS_APPLY_H
 #define DUN_STORE_SESSIONS_APPLY_H
 
 #include "store/group.h"
 
-/* Returns false if (1) refuses @fence. */
-bool sessions_admit(struct store_group *g, const struct store_fence *fence);
+/* Errors: DUN_E_CONFLICT (1) refuses @fence; DUN_E_STATE_FULL its packet identifier has no room. */
+dun_err sessions_admit(struct store_group *g, const struct store_fence *fence);
+void sessions_published(struct store_group *g, const struct store_fence *fence); /* for (3) */
 /* Carries out the commands of @op, and sets out->err and out->seq. Appends the wills and notices that the
  * caller must publish to @publishes, each an encoded operation as msgpack bytes. */
 void sessions_apply(const struct store *s, struct store_group *g, const struct store_op *op,

@@ -34,12 +34,35 @@ static const struct session_record *end_connections(const struct session_owner *
     session_entry_write(commands,
                         &(struct session_entry){.type = SESSION_RETIRE, .worker = o->worker});
     DUN_LIST_EACH (r, &o->records, const struct session_record, in_owner) {
-        struct session_entry end = {
-            .type = SESSION_DETACH, .conn = r->by_conn.hash, .flags = SESSION_WITH_WILL};
+        struct session_entry end = {.type = SESSION_DETACH,
+                                    .conn = r->by_conn.hash,
+                                    .flags = SESSION_WITH_WILL,
+                                    .sent_to = UINT64_MAX};
         session_entry_write(commands, &end);
         last = r;
         bytes += dun_blob_text(r->will).len;
         if (++count == ENDS_MAX || bytes >= WILL_BYTES_MAX) break;
+    }
+    return last;
+}
+
+/* Returns as end_connections(), or NULL if none is due. */
+static const struct session_record *name_due(const struct session_states *all, uint64_t clock_ms,
+                                             struct dun_buf *commands)
+{
+    const struct session_record *last = NULL;
+    uint32_t places[2 * ENDS_MAX + 1] = {1}, end = 1; /* a search of the heap, level by level */
+    size_t count = 0, bytes = 0;
+    for (uint32_t i = 0; i < end && count < ENDS_MAX && bytes < WILL_BYTES_MAX; i++) {
+        uint32_t place = places[i];
+        if (place > all->heap_count || all->heap[place - 1]->due_ms > clock_ms) continue;
+        last = all->heap[place - 1]->record;
+        session_entry_write(
+            commands, &(struct session_entry){.type = SESSION_DUE, .conn = last->by_conn.hash});
+        count++;
+        bytes += dun_blob_text(last->will).len + last->state->sub_bytes;
+        places[end++] = 2 * place;
+        places[end++] = 2 * place + 1;
     }
     return last;
 }
@@ -51,7 +74,9 @@ bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions
     if (t == NULL) return false;
     struct dun_buf commands = {0};
     const struct session_owner *gone = find_gone(t, judge);
-    const struct session_record *named = gone != NULL ? end_connections(gone, &commands) : NULL;
+    const struct session_record *named = gone != NULL
+                                             ? end_connections(gone, &commands)
+                                             : name_due(&t->states, judge->clock_ms, &commands);
     if (named == NULL) return false;
 
     char name[DUN_CHANNEL_MAX];

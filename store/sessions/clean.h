@@ -1,6 +1,7 @@
 /* store/sessions/clean.h: finds the sessions that a group's primary has to clean up.
  * A dead peer cannot end its connections, so the primary does, and that publishes their wills. A wrong
- * suspicion costs those wills and a reconnect, but nothing else, because of the fence (apply.h). */
+ * suspicion costs those wills and a reconnect, but nothing else, because of the fence (apply.h).
+ * The primary also names the sessions whose delayed will or end is due. */
 #ifndef DUN_STORE_SESSIONS_CLEAN_H
 #define DUN_STORE_SESSIONS_CLEAN_H
 
@@ -11,7 +12,8 @@ enum { SESSIONS_GRACE_MS = 5000 /* for which a peer must have been gone */ };
 struct sessions_judge {
     bool (*is_alive)(const void *ctx, const char *peer, uint64_t boot);
     const void *ctx;
-    uint64_t now_ms; /* monotonic, and not 0 */
+    uint64_t now_ms;   /* monotonic, and not 0 */
+    uint64_t clock_ms; /* the time that the group's next operation would get */
 };
 
 /* Appends an operation to the empty @op, or returns false if nothing is due. Call it at least once a second

@@ -7,17 +7,32 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { NUMBERS_MAX = 6, TEXTS_MAX = 4 };
+enum { NUMBERS_MAX = 7, TEXTS_MAX = 4 };
 
 #define AT(member) offsetof(struct session_entry, member)
 /* Each list ends at its first 0, which is the offset of no field but the type. */
 static const struct fields {
     uint8_t numbers[NUMBERS_MAX], texts[TEXTS_MAX];
 } fields[SESSION_ENTRY_TYPES] = {
-    [SESSION_ATTACH] = {{AT(worker)}, {AT(peer), AT(user), AT(client), AT(will)}},
-    [SESSION_DETACH] = {{AT(conn), AT(flags)}, {0}},
+    [SESSION_ATTACH] = {{AT(worker), AT(flags), AT(expiry_s), AT(delay_s)},
+                        {AT(peer), AT(user), AT(client), AT(will)}},
+    [SESSION_DETACH] = {{AT(conn), AT(flags), AT(expiry_s), AT(sent_to)}, {0}},
     [SESSION_RETIRE] = {{AT(worker)}, {0}},
+    [SESSION_REMOVE] = {{0}, {AT(user), AT(client)}},
+    [SESSION_DUE] = {{AT(conn)}, {0}},
+    [SESSION_SAVE] = {{AT(conn), AT(id), AT(flags), AT(seq)}, {0}},
+    [SESSION_SAVE_SLOT] = {{AT(conn), AT(id), AT(flags), AT(seq), AT(sent_to), AT(slot), AT(lease)},
+                           {0}},
+    [SESSION_SUBSCRIBE] = {{AT(conn), AT(id), AT(flags), AT(seq), AT(options), AT(identifier)},
+                           {AT(filter)}},
+    [SESSION_UNSUBSCRIBE] = {{AT(id)}, {0}},
+    [SESSION_RELEASE] = {{AT(id)}, {0}},
     [SESSION_TAKEN_OVER] = {{AT(conn)}, {0}},
+    [SESSION_REMOVED] = {{AT(conn)}, {0}},
+    [SESSION_UNRELEASED] = {{AT(conn), AT(id)}, {0}},
+    [SESSION_RESUMED] = {{AT(conn), AT(flags), AT(seq), AT(sent_to)}, {0}},
+    [SESSION_LENT] = {{AT(conn), AT(id), AT(slot), AT(lease), AT(seq), AT(sent_to)}, {0}},
+    [SESSION_RECALLED] = {{AT(conn), AT(id), AT(slot)}, {0}},
 };
 #undef AT
 

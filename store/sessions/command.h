@@ -8,31 +8,77 @@
 #include "base/limits.h"
 #include "base/mp.h"
 
-enum { SESSION_CLIENT_MAX = 1024 /* bytes of a client id */ };
+#define SESSION_SHARE_PREFIX "$share/" /* of the filters of shares */
+
+enum {
+    SESSION_CLIENT_MAX = 1024, /* bytes of a client id */
+    SESSION_FILTER_MAX = 2 * DUN_CHANNEL_MAX,
+    SESSION_SUBS_BYTES_MAX = 960 << 10, /* of a session, so that one command can name them all */
+    SESSION_SLOTS = 32,                 /* of a share */
+    SESSION_MEMBERS_MAX = 1024          /* likewise */
+};
+
+/* The seq in the result of commands. With FOUND, an ATTACH has resumed a session, or a REMOVE has ended one. */
+enum { SESSION_DONE = 1, SESSION_FOUND };
 
 /* The numbers are in logs and files. */
 enum session_entry_type {
     /* Gives the session of `user` and `client` to the connection in the publish's fence. */
     SESSION_ATTACH = 1,
-    SESSION_DETACH, /* ends `conn`; it may be repeated */
+    SESSION_DETACH, /* ends `conn` */
     SESSION_RETIRE, /* lets the primary end all connections of `worker` */
+    SESSION_REMOVE, /* ends the session of `user` and `client` */
+    SESSION_DUE,    /* publishes the delayed will of `conn`, or ends its session, if it is time */
+    SESSION_SAVE,   /* the position of the subscription `id` of `conn` */
+    SESSION_SAVE_SLOT, /* the position of a slot that this subscription holds */
+    /* These four need a running number. The worker chooses the ids of a session's subscriptions. */
+    SESSION_SUBSCRIBE, /* also a notice, before RESUMED */
+    SESSION_UNSUBSCRIBE,
+    SESSION_RELEASE, /* the packet identifier `id` */
+    SESSION_CLEAR,   /* makes the session as good as new */
     /* notices */
     SESSION_TAKEN_OVER, /* `conn` has lost its session to another connection */
+    SESSION_REMOVED,
     SESSION_RETIRED,    /* all connections of the worker have ended, or soon will */
+    SESSION_UNRELEASED, /* before RESUMED */
+    SESSION_RESUMED,    /* `conn` has got all of its session; `seq` is the tree's head */
+    SESSION_LENT,
+    SESSION_RECALLED, /* the holder is to return the slot after its last acknowledgement */
     SESSION_ENTRY_TYPES
 };
 
 enum session_flag {
-    SESSION_WITH_WILL = 1 /* DETACH: the will is published, and not discarded */
+    SESSION_WITH_WILL = 1,       /* DETACH: the will is published, and not discarded */
+    SESSION_NEW_EXPIRY = 1 << 1, /* DETACH: `expiry_s` counts */
+    SESSION_CLEAN = 1 << 2,      /* ATTACH: an earlier session ends */
+    SESSION_OWES_VALUES =
+        1 << 3,                /* SUBSCRIBE, SAVE: retained messages are yet to be acknowledged */
+    SESSION_RETURNS = 1 << 4,  /* SAVE_SLOT: its holder gives it back */
+    SESSION_NEW_EPOCH = 1 << 5 /* RESUMED: messages may be lost since its last connection began */
 };
 
+/* The fields mean the same as those of state.h. */
 struct session_entry {
     enum session_entry_type type;
     uint64_t conn, worker; /* random ids, never 0 */
-    uint64_t flags;
-    struct dun_slice peer, user, client;
+    uint64_t flags, expiry_s, delay_s;
+    uint64_t id, options, identifier, slot, lease;
+    uint64_t seq, sent_to; /* offsets; the store lowers them to the tree's head */
+    struct dun_slice peer, user, client, filter;
     struct dun_slice will; /* an encoded publish (store/op.h) to the same tree, or empty */
 };
+
+/* What a subscription counts towards SESSION_SUBS_BYTES_MAX. */
+static inline uint32_t session_sub_bytes(struct dun_slice filter)
+{
+    return (uint32_t)filter.len + 32;
+}
+
+/* Returns the slot of the message at @offset. The golden ratio spreads any regular run of offsets evenly. */
+static inline uint32_t session_slot_of(uint64_t offset)
+{
+    return (uint32_t)((offset * 0x9E3779B97F4A7C15U >> 32) * SESSION_SLOTS >> 32);
+}
 
 void session_entry_write(struct dun_buf *b, const struct session_entry *e);
 /* Returns false at the end, or if the entry is malformed; mp_at_end() tells which. */

@@ -5,10 +5,12 @@
 #include "store/rules.h"
 
 /* X(constant, name, what it breaks) */
-#define SESSION_MUTATION_MAP(X)                                                        \
-    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing") \
-    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                 \
-    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer") \
+#define SESSION_MUTATION_MAP(X)                                                         \
+    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing")  \
+    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                  \
+    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")  \
+    X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again") \
+    X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")  \
     X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -34,6 +36,16 @@ static inline bool rules_number_refuses(bool skips)
 static inline bool rules_takeover_ends_connection(void)
 {
     return !DUN_MUTATE(MUTATION_LATE_WILL);
+}
+
+static inline bool rules_publish_records_identifier(void)
+{
+    return !DUN_MUTATE(MUTATION_NO_IDENTIFIER);
+}
+
+static inline bool rules_slot_waits_for_return(bool is_held)
+{
+    return is_held && !DUN_MUTATE(MUTATION_SLOT_LENT_TWICE);
 }
 
 static inline bool rules_snapshot_has_sessions(void)

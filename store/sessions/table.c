@@ -89,11 +89,19 @@ struct session_record *session_add(struct session_table *t, struct session_key k
 void session_remove(struct session_table *t, struct session_record *r)
 {
     session_leave_owner(t, r);
+    if (r->state != NULL) session_state_destroy(&t->states, r->state);
     session_set_will(t, r, dun_slice("", 0));
     dun_map_remove(&t->by_key, &r->by_key);
     dun_map_remove(&t->by_conn, &r->by_conn);
     t->bytes -= record_cost(r);
     dun_free(r);
+}
+
+void session_set_conn(struct session_table *t, struct session_record *r, uint64_t conn)
+{
+    dun_map_remove(&t->by_conn, &r->by_conn);
+    dun_map_insert(&t->by_conn, &r->by_conn, conn);
+    r->number = 0;
 }
 
 bool session_set_owner(struct session_table *t, struct session_record *r, uint64_t worker,
@@ -142,6 +150,52 @@ void session_set_will(struct session_table *t, struct session_record *r, struct 
     t->bytes += will_cost(r);
 }
 
+/* ---- states ---- */
+
+struct session_state *session_state_of(struct session_table *t, struct session_record *r)
+{
+    if (r->state == NULL) r->state = session_state_create(&t->states, r);
+    return r->state;
+}
+
+void session_schedule(struct session_table *t, struct session_record *r)
+{
+    struct session_state *s = r->state;
+    uint32_t wait_s =
+        r->will != NULL && s->will_delay_s < s->expiry_s ? s->will_delay_s : s->expiry_s;
+    uint64_t due_ms = s->left_ms + wait_s * 1000ULL;
+    session_state_set_due(&t->states, s, due_ms != 0 ? due_ms : 1);
+}
+
+/* The key of a share has its filter in place of a client id. */
+static bool is_share_of(const struct dun_map_node *node, const void *wanted)
+{
+    const struct session_key *a = wanted;
+    const struct session_share *share = DUN_CONTAINER(node, struct session_share, node);
+    const struct session_sub *any =
+        DUN_CONTAINER(share->members.head.next, struct session_sub, in_share);
+    struct session_key b = session_key_of(any->state->record);
+    return dun_slice_eq(a->client, session_sub_filter(any)) && dun_slice_eq(a->user, b.user) &&
+           dun_slice_eq(a->root, b.root);
+}
+
+dun_err session_add_sub(struct session_table *t, struct session_record *r,
+                        const struct session_entry *e, struct session_sub **out)
+{
+    struct session_key key = session_key_of(r);
+    key.client = e->filter;
+    bool is_shared = dun_slice_starts(e->filter, SESSION_SHARE_PREFIX);
+    uint64_t hash = is_shared ? hash_key(t, key) : 0;
+    struct session_share *share =
+        DUN_ITEM(is_shared ? dun_map_find(&t->states.shares, hash, is_share_of, &key) : NULL,
+                 struct session_share, node);
+    if (share != NULL && share->member_count == SESSION_MEMBERS_MAX) return DUN_E_FULL;
+    *out = session_sub_add(&t->states, session_state_of(t, r), e);
+    if (*out == NULL) return DUN_E_MALFORMED;
+    if (is_shared) session_share_join(&t->states, share, hash, *out);
+    return DUN_OK;
+}
+
 /* ---- the table ---- */
 
 struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_KEY_BYTES])
@@ -157,6 +211,7 @@ void session_table_destroy(struct session_table *t)
     DUN_MAP_EACH (r, &t->by_conn, struct session_record, by_conn)
         session_remove(t, r);
     DUN_ASSERT(t->bytes == 0 && t->owners.count == 0);
+    session_states_deinit(&t->states);
     dun_map_deinit(&t->by_key);
     dun_map_deinit(&t->by_conn);
     dun_map_deinit(&t->owners);
@@ -170,11 +225,15 @@ void session_table_check(const struct session_table *t)
     DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
         bytes += record_cost(r) + will_cost(r);
         owned += r->owner != NULL;
+        DUN_ASSERT((r->owner == NULL) == (r->state != NULL && r->state->heap_place != 0));
     }
     DUN_MAP_EACH (o, &t->owners, const struct session_owner, node) {
         DUN_ASSERT(!dun_list_empty(&o->records));
         DUN_LIST_EACH (r, &o->records, const struct session_record, in_owner)
             owned -= r->owner == o;
     }
+    for (uint32_t place = 2; place <= t->states.heap_count; place++)
+        DUN_ASSERT(t->states.heap[place / 2 - 1]->due_ms <= t->states.heap[place - 1]->due_ms);
+    DUN_ASSERT(dun_list_empty(&t->states.changed));
     DUN_ASSERT(bytes == t->bytes && owned == 0 && t->by_key.count == t->by_conn.count);
 }

@@ -1,14 +1,13 @@
 /* store/sessions/table.h: the records of a group's sessions. Only the files of store/ may include this.
  * (1) A record is found by its key, which is its tree, user and client id, and by its connection's id.
  * (2) A record with a connection is in the list of its owner, which is the worker that serves it. An owner
- *     has at least one.
- * (3) All but the fields marked local is logical state, and `bytes` counts towards state_memory.
+ *     has at least one. A record without a connection keeps the id of its last, and has a state.
+ * (3) All but the fields marked local is logical state, and session_table_bytes() counts towards state_memory.
  * session_table_check() asserts (2) and the bytes. */
 #ifndef DUN_STORE_SESSIONS_TABLE_H
 #define DUN_STORE_SESSIONS_TABLE_H
 
-#include "base/map.h"
-#include "store/sessions/command.h"
+#include "store/sessions/state.h"
 #include "store/store.h"
 
 enum { SESSION_HASH_KEY_BYTES = 16 };
@@ -30,9 +29,10 @@ struct session_record {
     struct dun_map_node by_key;
     struct dun_map_node by_conn; /* its hash is the connection's id */
     struct dun_list_node in_owner;
-    struct session_owner *owner;
-    struct dun_blob *will; /* NULL: none */
-    uint64_t number;       /* of the connection's last publish or command */
+    struct session_owner *owner; /* NULL: it has no connection */
+    struct session_state *state; /* may be NULL */
+    struct dun_blob *will;       /* NULL: none */
+    uint64_t number;             /* of the connection's last publish or command */
     uint16_t user_len, client_len;
     uint8_t root_len;
     uint8_t key[];
@@ -41,13 +41,19 @@ struct session_record {
 struct session_table {
     uint8_t hash_key[SESSION_HASH_KEY_BYTES];
     struct dun_map by_key, by_conn, owners;
-    uint64_t bytes;
+    struct session_states states;
+    uint64_t bytes;     /* of the records and their wills */
     uint64_t judged_ms; /* local: the last store_sessions_clean() */
 };
 
 struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_KEY_BYTES]);
 void session_table_destroy(struct session_table *t); /* NULL is fine */
 void session_table_check(const struct session_table *t);
+
+static inline uint64_t session_table_bytes(const struct session_table *t)
+{
+    return t == NULL ? 0 : t->bytes + t->states.bytes;
+}
 
 bool session_key_is_valid(struct session_key key);
 struct session_key session_key_of(const struct session_record *r);
@@ -57,6 +63,7 @@ struct session_record *session_of_conn(const struct session_table *t, uint64_t c
 /* Neither @key nor @conn may be in the table. */
 struct session_record *session_add(struct session_table *t, struct session_key key, uint64_t conn);
 void session_remove(struct session_table *t, struct session_record *r);
+void session_set_conn(struct session_table *t, struct session_record *r, uint64_t conn);
 /* Adds the owner if it is new. Returns false, and changes nothing, if @peer is no valid name. */
 bool session_set_owner(struct session_table *t, struct session_record *r, uint64_t worker,
                        uint64_t boot, struct dun_slice peer);
@@ -65,9 +72,30 @@ void session_leave_owner(struct session_table *t, struct session_record *r);
 bool session_will_is_valid(struct dun_slice root, struct dun_slice will);
 void session_set_will(struct session_table *t, struct session_record *r, struct dun_slice will);
 
+/* Returns the state of @r, which it creates if there is none. */
+struct session_state *session_state_of(struct session_table *t, struct session_record *r);
+void session_schedule(struct session_table *t, struct session_record *r); /* it has no connection */
+/* Adds the subscription of a SUBSCRIBE entry, and makes it a member if it names a share.
+ * Errors: DUN_E_FULL the share has SESSION_MEMBERS_MAX members; DUN_E_MALFORMED. */
+dun_err session_add_sub(struct session_table *t, struct session_record *r,
+                        const struct session_entry *e, struct session_sub **out) DUN_MUST_USE;
+
+/* An order of a share's members that does not depend on how a peer got its copy. */
+static inline bool session_member_precedes(const struct session_sub *a, const struct session_sub *b)
+{
+    uint64_t x = a->state->record->by_conn.hash, y = b->state->record->by_conn.hash;
+    return x != y ? x < y : a->id < b->id;
+}
+
 /* ---- the SESSION records of stream.h ---- */
 
-void session_write(struct dun_buf *b, const struct session_record *r);
+struct session_sink {
+    struct dun_buf *(*next)(void *ctx); /* returns the buffer for one more record */
+    void *ctx;
+};
+
+void session_table_write(const struct session_table *t,
+                         const struct session_sink *to);          /* NULL is fine */
 bool session_read(struct mp_reader *in, struct session_table *t); /* false: it is malformed */
 uint64_t session_table_digest(const struct session_table *t);     /* 0 for NULL, or an empty one */
 

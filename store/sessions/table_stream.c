@@ -1,14 +1,32 @@
 /* store/sessions/table_stream.c: sessions in a group's stream and digest. The declarations are in table.h.
- *   SESSION  [root, user, client, connection, number, will, worker, boot, peer, retired] */
+ * A SESSION record is an array that begins with its kind. Each follows those that it refers to.
+ *   RECORD  root, user, client, connection, number, will, worker or 0, boot, peer, retired
+ *   STATE   connection, epoch, sent to, left, expiry, will delay, [unreleased identifier, ...]
+ *   SUB     a SUBSCRIBE entry (command.h), as bytes
+ *   SHARE   a member's connection and id, and [seq, sent to, lease, recalled, holder's connection or 0,
+ *           its id, ...] */
 #include "store/sessions/table.h"
 
-enum { SESSION_ELEMENTS = 10 };
+enum kind { RECORD, STATE, SUB, SHARE, KINDS };
+enum { SLOT_ELEMENTS = 6, ELEMENTS_MAX = 11 };
 
-void session_write(struct dun_buf *b, const struct session_record *r)
+static const uint32_t elements[KINDS] = {[RECORD] = 11, [STATE] = 8, [SUB] = 2, [SHARE] = 4};
+
+/* ---- writing ---- */
+
+static struct dun_buf *begin(const struct session_sink *to, enum kind kind)
 {
+    struct dun_buf *b = to->next(to->ctx);
+    mp_write_array(b, elements[kind]);
+    mp_write_uint(b, kind);
+    return b;
+}
+
+static void write_record(struct dun_buf *b, const struct session_record *r)
+{
+    static const struct session_owner nobody;
     struct session_key key = session_key_of(r);
-    const struct session_owner *o = r->owner;
-    mp_write_array(b, SESSION_ELEMENTS);
+    const struct session_owner *o = r->owner != NULL ? r->owner : &nobody;
     mp_write_bytes(b, key.root);
     mp_write_bytes(b, key.user);
     mp_write_bytes(b, key.client);
@@ -21,44 +39,174 @@ void session_write(struct dun_buf *b, const struct session_record *r)
     mp_write_bool(b, o->retired);
 }
 
-static bool read_owner(struct mp_reader *in, struct session_table *t, struct session_record *r)
+static void write_state(const struct session_sink *to, const struct session_state *s)
 {
-    uint64_t worker = mp_read_uint(in), boot = mp_read_uint(in);
-    struct dun_slice peer = mp_read_bytes(in, DUN_NAME_MAX);
-    bool retired = mp_read_bool(in);
-    if (!mp_ok(in) || worker == 0 || !session_set_owner(t, r, worker, boot, peer)) return false;
-    r->owner->retired = retired;
-    return true;
+    struct dun_buf *b = begin(to, STATE), entry = {0};
+    mp_write_uint(b, s->record->by_conn.hash);
+    mp_write_uint(b, s->epoch);
+    mp_write_uint(b, s->sent_to);
+    mp_write_uint(b, s->left_ms);
+    mp_write_uint(b, s->expiry_s);
+    mp_write_uint(b, s->will_delay_s);
+    mp_write_array(b, s->unreleased.count);
+    for (uint32_t i = 0; i < s->unreleased.count; i++)
+        mp_write_uint(b, s->unreleased.at[i]);
+    for (uint32_t i = 0; i < s->sub_count; i++, entry.len = 0) {
+        struct session_entry e = session_sub_entry(s->subs[i]);
+        e.conn = s->record->by_conn.hash;
+        session_entry_write(&entry, &e);
+        mp_write_bytes(begin(to, SUB), dun_buf_view(&entry));
+    }
+    dun_buf_deinit(&entry);
 }
 
-bool session_read(struct mp_reader *in, struct session_table *t)
+static void write_member(struct dun_buf *b, const struct session_sub *sub)
+{
+    mp_write_uint(b, sub != NULL ? sub->state->record->by_conn.hash : 0);
+    mp_write_uint(b, sub != NULL ? sub->id : 0);
+}
+
+static void write_share(struct dun_buf *b, const struct session_share *share)
+{
+    const struct session_sub *first = NULL; /* the order of the list differs between peers */
+    DUN_LIST_EACH (sub, &share->members, const struct session_sub, in_share)
+        if (first == NULL || session_member_precedes(sub, first)) first = sub;
+    write_member(b, first);
+    mp_write_array(b, SESSION_SLOTS * SLOT_ELEMENTS);
+    for (const struct session_slot *s = share->slots; s < share->slots + SESSION_SLOTS; s++) {
+        mp_write_uint(b, s->seq);
+        mp_write_uint(b, s->sent_to);
+        mp_write_uint(b, s->lease);
+        mp_write_bool(b, s->is_recalled);
+        write_member(b, s->holder);
+    }
+}
+
+void session_table_write(const struct session_table *t, const struct session_sink *to)
+{
+    if (t == NULL) return;
+    DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
+        write_record(begin(to, RECORD), r);
+        if (r->state != NULL) write_state(to, r->state);
+    }
+    DUN_MAP_EACH (share, &t->states.shares, const struct session_share, node)
+        write_share(begin(to, SHARE), share);
+}
+
+struct digest {
+    struct dun_buf record;
+    uint64_t sum; /* the order of the records does not matter */
+};
+
+static struct dun_buf *add_to_digest(void *ctx)
+{
+    struct digest *d = ctx;
+    if (d->record.len != 0) d->sum += store_fixed_hash(dun_buf_view(&d->record));
+    d->record.len = 0;
+    return &d->record;
+}
+
+uint64_t session_table_digest(const struct session_table *t)
+{
+    struct digest d = {0};
+    session_table_write(t, &(struct session_sink){add_to_digest, &d});
+    dun_buf_deinit(add_to_digest(&d));
+    return d.sum;
+}
+
+/* ---- reading ---- */
+
+static bool read_record(struct mp_reader *in, struct session_table *t)
 {
     struct session_key key;
-    if (mp_read_array(in, SESSION_ELEMENTS) != SESSION_ELEMENTS) return false;
     key.root = mp_read_bytes(in, DUN_CHANNEL_MAX);
     key.user = mp_read_bytes(in, UINT16_MAX);
     key.client = mp_read_bytes(in, SESSION_CLIENT_MAX);
     uint64_t conn = mp_read_uint(in), number = mp_read_uint(in);
     struct dun_slice will = mp_read_bytes(in, DUN_PAYLOAD_MAX);
-    if (!mp_ok(in) || !session_key_is_valid(key) || !session_will_is_valid(key.root, will) ||
-        session_find(t, key) != NULL || session_of_conn(t, conn) != NULL)
+    uint64_t worker = mp_read_uint(in), boot = mp_read_uint(in);
+    struct dun_slice peer = mp_read_bytes(in, DUN_NAME_MAX);
+    bool retired = mp_read_bool(in);
+    if (!mp_ok(in) || conn == 0 || !session_key_is_valid(key) ||
+        !session_will_is_valid(key.root, will) || session_find(t, key) != NULL ||
+        session_of_conn(t, conn) != NULL)
         return false;
     struct session_record *r = session_add(t, key, conn);
     r->number = number;
     session_set_will(t, r, will);
-    return read_owner(in, t, r);
+    if (worker == 0) {
+        (void)session_state_of(t, r);
+        session_schedule(t, r);
+        return true;
+    }
+    if (!session_set_owner(t, r, worker, boot, peer)) return false;
+    r->owner->retired = retired;
+    return true;
 }
 
-uint64_t session_table_digest(const struct session_table *t)
+static bool read_state(struct mp_reader *in, struct session_table *t)
 {
-    struct dun_buf b = {0};
-    uint64_t sum = 0; /* the order of the records does not matter */
-    if (t == NULL) return 0;
-    DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
-        b.len = 0;
-        session_write(&b, r);
-        sum += store_fixed_hash(dun_buf_view(&b));
+    struct session_record *r = session_of_conn(t, mp_read_uint(in));
+    if (r == NULL) return false;
+    struct session_state *s = session_state_of(t, r);
+    s->epoch = mp_read_uint(in);
+    s->sent_to = mp_read_uint(in);
+    s->left_ms = mp_read_uint(in);
+    s->expiry_s = (uint32_t)mp_read_uint(in);
+    s->will_delay_s = (uint32_t)mp_read_uint(in);
+    for (uint32_t n = mp_read_array(in, UINT16_MAX); n != 0 && mp_ok(in); n--)
+        session_state_set_unreleased(&t->states, s, (uint16_t)mp_read_uint(in), true);
+    if (r->owner == NULL) session_schedule(t, r);
+    return mp_ok(in);
+}
+
+static bool read_sub(struct mp_reader *in, struct session_table *t)
+{
+    struct mp_reader bytes = mp_reader(mp_read_bytes(in, DUN_PAYLOAD_MAX));
+    struct session_entry e;
+    struct session_sub *sub;
+    if (!session_entry_read(&bytes, &e) || e.type != SESSION_SUBSCRIBE) return false;
+    struct session_record *r = session_of_conn(t, e.conn);
+    return r != NULL && session_add_sub(t, r, &e, &sub) == DUN_OK;
+}
+
+/* Returns NULL for the connection 0, and fails @in if there is no such member. */
+static struct session_sub *read_member(struct mp_reader *in, const struct session_table *t)
+{
+    uint64_t conn = mp_read_uint(in), id = mp_read_uint(in);
+    const struct session_record *r = session_of_conn(t, conn);
+    struct session_sub *sub = r != NULL && r->state != NULL ? session_sub_find(r->state, id) : NULL;
+    if (sub != NULL && sub->share != NULL) return sub;
+    in->failed |= conn != 0;
+    return NULL;
+}
+
+static bool read_share(struct mp_reader *in, const struct session_table *t)
+{
+    enum { COUNT = SESSION_SLOTS * SLOT_ELEMENTS };
+    const struct session_sub *member = read_member(in, t);
+    if (member == NULL || mp_read_array(in, COUNT) != COUNT) return false;
+    struct session_share *share = member->share;
+    for (struct session_slot *s = share->slots; s < share->slots + SESSION_SLOTS; s++) {
+        s->seq = mp_read_uint(in);
+        s->sent_to = mp_read_uint(in);
+        s->lease = mp_read_uint(in);
+        bool is_recalled = mp_read_bool(in);
+        struct session_sub *holder = read_member(in, t);
+        if (holder != NULL && (holder->share != share || holder->state->record->owner == NULL))
+            return false;
+        s->holder = holder;
+        s->is_recalled = is_recalled && holder != NULL;
     }
-    dun_buf_deinit(&b);
-    return sum;
+    return mp_ok(in);
+}
+
+bool session_read(struct mp_reader *in, struct session_table *t)
+{
+    uint32_t count = mp_read_array(in, ELEMENTS_MAX);
+    uint64_t kind = mp_read_uint(in);
+    if (!mp_ok(in) || kind >= KINDS || count != elements[kind]) return false;
+    if (kind == RECORD) return read_record(in, t);
+    if (kind == STATE) return read_state(in, t);
+    return kind == SUB ? read_sub(in, t) : read_share(in, t);
 }

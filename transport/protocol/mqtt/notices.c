@@ -83,16 +83,16 @@ static void begin_anew(struct mqtt_worker *w)
     w->missed = false;
 }
 
-static void take_notice(struct mqtt_worker *w, const struct store_msg *m)
+static void take_notice(struct mqtt_worker *w, const struct session_entry *e)
 {
-    struct mp_reader in = mp_reader(m->data);
-    struct session_entry e;
-    if (!session_entry_read(&in, &e)) return;
-    struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e.conn), struct mqtt_conn, node);
-    if (e.type == SESSION_RETIRED) w->missed = true;
-    if (e.type == SESSION_TAKEN_OVER && c != NULL) {
-        const struct mqtt_problem problem = {MQTT_TAKEN_OVER,
-                                             "another connection has this client id"};
+    struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e->conn), struct mqtt_conn, node);
+    if (e->type == SESSION_RETIRED) w->missed = true;
+    if (c == NULL) return;
+    if (e->type == SESSION_TAKEN_OVER || e->type == SESSION_REMOVED) {
+        struct mqtt_problem problem = {MQTT_TAKEN_OVER, "another connection has this client id"};
+        if (e->type == SESSION_REMOVED)
+            problem =
+                (struct mqtt_problem){MQTT_ADMINISTRATIVE, "an operator has removed the session"};
         mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
         mqtt_conn_close(c, problem);
     }
@@ -104,7 +104,9 @@ static void take_notices(struct mqtt_worker *w, bool discard)
     w->notices = (struct dun_buf){0};
     for (size_t i = 0; i < notices.len / sizeof(struct store_msg *); i++) {
         struct store_msg *m = ((struct store_msg **)(void *)notices.data)[i];
-        if (!discard) take_notice(w, m);
+        struct mp_reader in = mp_reader(m->data);
+        for (struct session_entry e; !discard && session_entry_read(&in, &e);)
+            take_notice(w, &e);
         store_msg_unref(m);
     }
     dun_buf_deinit(&notices);

@@ -1,0 +1,27 @@
+/* store/sessions/run.h: one operation with commands, and the wills and notices that it publishes. */
+#ifndef DUN_STORE_SESSIONS_RUN_H
+#define DUN_STORE_SESSIONS_RUN_H
+
+#include "store/sessions/table.h"
+
+struct session_run {
+    struct session_table *table;
+    const struct store_fence *fence;
+    struct dun_slice root;
+    uint64_t clock_ms, epoch, head; /* of the group and its trees */
+    bool found;                     /* the result is SESSION_FOUND */
+    bool refused;                   /* a subscription had no room, but the others are made */
+    struct dun_buf *publishes;      /* see sessions_apply() */
+    /* Notices to one worker gather here, so that they take few messages. */
+    struct dun_buf notices;
+    char channel[DUN_CHANNEL_MAX];
+    size_t channel_len;
+};
+
+/* Sends @notice about the connection of @r to the worker that serves it. */
+void session_notify(struct session_run *run, const struct session_record *r,
+                    struct session_entry notice);
+void session_flush_notices(struct session_run *run);
+void session_publish_will(struct session_run *run, struct session_record *r); /* if it has one */
+
+#endif

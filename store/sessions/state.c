@@ -1,0 +1,216 @@
+/* store/sessions/state.c: see the header. */
+#include "store/sessions/state.h"
+
+#include "base/alloc.h"
+#include "store/msg.h"
+
+enum { UNRELEASED_COST = 4 /* a set is at least half full when it grows */ };
+
+static uint64_t sub_cost(const struct session_sub *sub)
+{
+    return store_heap_cost(sizeof *sub + sub->len) + 2 * sizeof(void *);
+}
+
+/* ---- shares ---- */
+
+void session_share_touch(struct session_states *all, struct session_share *share)
+{
+    if (!dun_list_linked(&share->in_changed)) dun_list_append(&all->changed, &share->in_changed);
+}
+
+void session_share_join(struct session_states *all, struct session_share *share, uint64_t hash,
+                        struct session_sub *sub)
+{
+    if (share == NULL) {
+        share = dun_calloc(1, sizeof *share);
+        for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+            share->slots[i].seq = sub->seq;
+        dun_map_insert(&all->shares, &share->node, hash);
+        all->bytes += store_heap_cost(sizeof *share);
+    }
+    sub->share = share;
+    dun_list_append(&share->members, &sub->in_share);
+    share->member_count++;
+}
+
+static void leave_slots(struct session_states *all, const struct session_sub *sub)
+{
+    for (struct session_slot *s = sub->share->slots; s < sub->share->slots + SESSION_SLOTS; s++) {
+        if (s->holder != sub) continue;
+        s->holder = NULL;
+        s->is_recalled = false;
+        s->sent_to = UINT64_MAX; /* lending lowers this to the tree's head */
+    }
+    session_share_touch(all, sub->share);
+}
+
+static void leave_share(struct session_states *all, struct session_sub *sub)
+{
+    struct session_share *share = sub->share;
+    leave_slots(all, sub);
+    dun_list_remove(&sub->in_share);
+    if (--share->member_count != 0) return;
+    dun_list_remove(&share->in_changed);
+    dun_map_remove(&all->shares, &share->node);
+    all->bytes -= store_heap_cost(sizeof *share);
+    dun_free(share);
+}
+
+/* ---- subscriptions ---- */
+
+/* Returns the index of the first subscription whose id is at least @id. */
+static uint32_t lower_bound(const struct session_state *s, uint64_t id)
+{
+    uint32_t low = 0;
+    for (uint32_t high = s->sub_count; low < high;) {
+        uint32_t middle = (low + high) / 2;
+        if (s->subs[middle]->id < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct session_sub *session_sub_find(const struct session_state *s, uint64_t id)
+{
+    uint32_t i = lower_bound(s, id);
+    return i < s->sub_count && s->subs[i]->id == id ? s->subs[i] : NULL;
+}
+
+struct session_sub *session_sub_add(struct session_states *all, struct session_state *s,
+                                    const struct session_entry *e)
+{
+    if (e->id > UINT32_MAX || e->identifier > UINT32_MAX || e->options > UINT8_MAX ||
+        e->filter.len == 0 || e->filter.len > SESSION_FILTER_MAX ||
+        s->sub_bytes + session_sub_bytes(e->filter) > SESSION_SUBS_BYTES_MAX ||
+        session_sub_find(s, e->id) != NULL)
+        return NULL;
+    struct session_sub *sub = dun_malloc(sizeof *sub + e->filter.len);
+    *sub = (struct session_sub){.state = s,
+                                .seq = e->seq,
+                                .id = (uint32_t)e->id,
+                                .identifier = (uint32_t)e->identifier,
+                                .len = (uint16_t)e->filter.len,
+                                .options = (uint8_t)e->options,
+                                .owes_values = (e->flags & SESSION_OWES_VALUES) != 0};
+    memcpy(sub->filter, e->filter.data, e->filter.len);
+    if (s->sub_count == s->sub_cap) {
+        s->sub_cap = 2 * s->sub_cap + 1;
+        s->subs = dun_realloc(s->subs, s->sub_cap * sizeof(struct session_sub *));
+    }
+    uint32_t i = lower_bound(s, e->id);
+    memmove(s->subs + i + 1, s->subs + i, (s->sub_count++ - i) * sizeof(struct session_sub *));
+    s->subs[i] = sub;
+    s->sub_bytes += session_sub_bytes(e->filter);
+    all->bytes += sub_cost(sub);
+    return sub;
+}
+
+struct session_entry session_sub_entry(const struct session_sub *sub)
+{
+    return (struct session_entry){.type = SESSION_SUBSCRIBE,
+                                  .id = sub->id,
+                                  .seq = sub->seq,
+                                  .flags = sub->owes_values ? SESSION_OWES_VALUES : 0,
+                                  .options = sub->options,
+                                  .identifier = sub->identifier,
+                                  .filter = session_sub_filter(sub)};
+}
+
+void session_sub_remove(struct session_states *all, struct session_sub *sub)
+{
+    struct session_state *s = sub->state;
+    uint32_t i = lower_bound(s, sub->id);
+    memmove(s->subs + i, s->subs + i + 1, (--s->sub_count - i) * sizeof(struct session_sub *));
+    if (sub->share != NULL) leave_share(all, sub);
+    s->sub_bytes -= session_sub_bytes(session_sub_filter(sub));
+    all->bytes -= sub_cost(sub);
+    dun_free(sub);
+}
+
+/* ---- the heap ---- */
+
+static void put(struct session_states *all, uint32_t place, struct session_state *s)
+{
+    all->heap[place - 1] = s;
+    s->heap_place = place;
+}
+
+/* Puts @s at the free @place, or as far above or below it as its time demands. */
+static void sift(struct session_states *all, uint32_t place, struct session_state *s)
+{
+    for (; place > 1 && all->heap[place / 2 - 1]->due_ms > s->due_ms; place /= 2)
+        put(all, place, all->heap[place / 2 - 1]);
+    while (2 * place <= all->heap_count) {
+        uint32_t child = 2 * place;
+        child += child < all->heap_count && all->heap[child]->due_ms < all->heap[child - 1]->due_ms;
+        if (all->heap[child - 1]->due_ms >= s->due_ms) break;
+        put(all, place, all->heap[child - 1]);
+        place = child;
+    }
+    put(all, place, s);
+}
+
+void session_state_set_due(struct session_states *all, struct session_state *s, uint64_t due_ms)
+{
+    if (s->heap_place != 0) {
+        struct session_state *last = all->heap[--all->heap_count];
+        if (last != s) sift(all, s->heap_place, last);
+        s->heap_place = 0;
+    }
+    s->due_ms = due_ms;
+    if (due_ms == 0) return;
+    if (all->heap_count == all->heap_cap) {
+        all->heap_cap = 2 * all->heap_cap + 16;
+        all->heap = dun_realloc(all->heap, all->heap_cap * sizeof(struct session_state *));
+    }
+    sift(all, ++all->heap_count, s);
+}
+
+/* ---- states ---- */
+
+struct session_state *session_state_create(struct session_states *all, struct session_record *r)
+{
+    struct session_state *s = dun_calloc(1, sizeof *s);
+    s->record = r;
+    all->bytes += store_heap_cost(sizeof *s);
+    return s;
+}
+
+void session_state_clear(struct session_states *all, struct session_state *s)
+{
+    while (s->sub_count != 0)
+        session_sub_remove(all, s->subs[s->sub_count - 1]);
+    all->bytes -= (uint64_t)s->unreleased.count * UNRELEASED_COST;
+    dun_u16_set_deinit(&s->unreleased);
+}
+
+void session_state_destroy(struct session_states *all, struct session_state *s)
+{
+    session_state_clear(all, s);
+    session_state_set_due(all, s, 0);
+    all->bytes -= store_heap_cost(sizeof *s);
+    dun_free(s->subs);
+    dun_free(s);
+}
+
+void session_state_leave_slots(struct session_states *all, const struct session_state *s)
+{
+    for (uint32_t i = 0; i < s->sub_count; i++)
+        if (s->subs[i]->share != NULL) leave_slots(all, s->subs[i]);
+}
+
+void session_state_set_unreleased(struct session_states *all, struct session_state *s, uint16_t id,
+                                  bool is_unreleased)
+{
+    if (is_unreleased && dun_u16_set_add(&s->unreleased, id)) all->bytes += UNRELEASED_COST;
+    if (!is_unreleased && dun_u16_set_remove(&s->unreleased, id)) all->bytes -= UNRELEASED_COST;
+}
+
+void session_states_deinit(struct session_states *all)
+{
+    DUN_ASSERT(all->bytes == 0 && all->heap_count == 0 && all->shares.count == 0);
+    dun_map_deinit(&all->shares);
+    dun_free(all->heap);
+}

@@ -1,0 +1,95 @@
+/* store/sessions/state.h: what a session has besides its record, if it outlives its connection or is in a
+ * share. Only the files of store/ may include this.
+ * (1) Its subscriptions are in the order of their ids.
+ * (2) A share has at least one member, and only a member that is connected holds a slot.
+ * (3) A session without a connection is in the heap, by the time of its delayed will or its end. */
+#ifndef DUN_STORE_SESSIONS_STATE_H
+#define DUN_STORE_SESSIONS_STATE_H
+
+#include "base/map.h"
+#include "base/u16_set.h"
+#include "store/sessions/command.h"
+
+struct session_sub {
+    struct session_state *state;
+    struct session_share *share; /* NULL: it is an ordinary subscription */
+    struct dun_list_node in_share;
+    uint64_t seq; /* its client has acknowledged all messages up to this offset */
+    uint32_t id, identifier;
+    uint16_t len;
+    uint8_t options;
+    bool owes_values;
+    uint8_t filter[];
+};
+
+struct session_slot {
+    struct session_sub *holder; /* NULL: it is free */
+    uint64_t seq;               /* as in session_sub, for the messages of this slot */
+    uint64_t sent_to;           /* an earlier holder may have got the messages up to this offset */
+    uint64_t lease;             /* how often it has been lent */
+    bool is_recalled;
+};
+
+/* Its key is the tree, user and filter of any member. */
+struct session_share {
+    struct dun_map_node node;
+    struct dun_list_node in_changed;
+    struct dun_list members;
+    uint32_t member_count;
+    struct session_slot slots[SESSION_SLOTS];
+};
+
+struct session_state {
+    struct session_record *record;
+    struct session_sub **subs;
+    struct dun_u16_set unreleased; /* the packet identifiers of publishes with QoS 2 */
+    uint64_t epoch;                /* the group's, when its last connection began */
+    uint64_t sent_to;              /* its client may have got the messages up to this offset */
+    uint64_t left_ms;              /* the group's clock, when its last connection ended */
+    uint64_t due_ms;
+    uint32_t expiry_s, will_delay_s;
+    uint32_t sub_count, sub_cap, sub_bytes; /* the last by session_sub_bytes() */
+    uint32_t heap_place;                    /* 1 is the top; 0: it is not in the heap */
+};
+
+/* The states of a group. Zero-initialise to start. */
+struct session_states {
+    struct session_state **heap;
+    uint32_t heap_count, heap_cap;
+    struct dun_map shares;
+    struct dun_list changed; /* shares whose slots are yet to be lent; empty between operations */
+    uint64_t bytes;
+};
+
+void session_states_deinit(struct session_states *all); /* no state may be left */
+struct session_state *session_state_create(struct session_states *all, struct session_record *r);
+void session_state_destroy(struct session_states *all, struct session_state *s);
+/* Removes its subscriptions and unreleased identifiers. */
+void session_state_clear(struct session_states *all, struct session_state *s);
+/* Takes back the slots of @s, whose connection has ended or begun, and notes that its shares have changed. */
+void session_state_leave_slots(struct session_states *all, const struct session_state *s);
+void session_state_set_unreleased(struct session_states *all, struct session_state *s, uint16_t id,
+                                  bool is_unreleased);
+/* Puts @s into the heap, or moves it there. A @due_ms of 0 takes it out. */
+void session_state_set_due(struct session_states *all, struct session_state *s, uint64_t due_ms);
+
+static inline struct dun_slice session_sub_filter(const struct session_sub *sub)
+{
+    return dun_slice(sub->filter, sub->len);
+}
+
+struct session_sub *session_sub_find(const struct session_state *s, uint64_t id);
+/* Adds the subscription of a SUBSCRIBE entry. Returns NULL if @e is invalid, or if @s has no room for it. */
+struct session_sub *session_sub_add(struct session_states *all, struct session_state *s,
+                                    const struct session_entry *e);
+/* Returns the SUBSCRIBE entry that would add @sub. */
+struct session_entry session_sub_entry(const struct session_sub *sub);
+void session_sub_remove(struct session_states *all, struct session_sub *sub);
+
+/* Makes @sub a member of @share. With NULL, it creates a share with this @hash at the position of @sub. */
+void session_share_join(struct session_states *all, struct session_share *share, uint64_t hash,
+                        struct session_sub *sub);
+void session_share_touch(struct session_states *all,
+                         struct session_share *share); /* it has changed */
+
+#endif

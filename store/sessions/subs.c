@@ -1,0 +1,119 @@
+/* store/sessions/subs.c: see the header. */
+#include "store/sessions/subs.h"
+
+#include "store/sessions/rules.h"
+
+static void raise_to(const struct session_run *run, uint64_t *position, uint64_t seq)
+{
+    if (seq > run->head) seq = run->head;
+    if (seq > *position) *position = seq;
+}
+
+dun_err session_subscribe(struct session_run *run, struct session_record *r,
+                          const struct session_entry *e)
+{
+    struct session_table *t = run->table;
+    struct session_state *s = session_state_of(t, r);
+    struct session_sub *sub = session_sub_find(s, e->id);
+    if (e->seq == 0 || e->identifier > UINT32_MAX || e->options > UINT8_MAX) return DUN_E_MALFORMED;
+    if (sub != NULL) {
+        sub->options = (uint8_t)e->options;
+        sub->identifier = (uint32_t)e->identifier;
+        sub->owes_values = (e->flags & SESSION_OWES_VALUES) != 0;
+        raise_to(run, &sub->seq, e->seq);
+        return DUN_OK;
+    }
+    if (run->fence->state_full && s->expiry_s != 0) {
+        run->refused = true;
+        return DUN_OK;
+    }
+    struct session_entry placed = *e;
+    if (placed.seq > run->head) placed.seq = run->head;
+    dun_err err = session_add_sub(t, r, &placed, &sub);
+    if (err == DUN_OK && sub->share != NULL) session_share_touch(&t->states, sub->share);
+    return err;
+}
+
+static void save_slot(struct session_run *run, const struct session_sub *sub,
+                      const struct session_entry *e)
+{
+    struct session_slot *slot = &sub->share->slots[e->slot];
+    if (slot->holder != sub || slot->lease != e->lease) return;
+    raise_to(run, &slot->seq, e->seq);
+    if ((e->flags & SESSION_RETURNS) == 0) return;
+    raise_to(run, &slot->sent_to, e->sent_to);
+    slot->holder = NULL;
+    slot->is_recalled = false;
+    session_share_touch(&run->table->states, sub->share);
+}
+
+void session_save(struct session_run *run, const struct session_entry *e)
+{
+    const struct session_record *r = session_of_conn(run->table, e->conn);
+    /* After a rollback, the offsets that a worker knows may belong to other messages. */
+    if (r == NULL || r->state == NULL || r->state->epoch != run->epoch) return;
+    struct session_sub *sub = session_sub_find(r->state, e->id);
+    if (sub != NULL && e->type == SESSION_SAVE) {
+        raise_to(run, &sub->seq, e->seq);
+        sub->owes_values &= (e->flags & SESSION_OWES_VALUES) != 0;
+    } else if (sub != NULL && sub->share != NULL && e->slot < SESSION_SLOTS) {
+        save_slot(run, sub, e);
+    }
+}
+
+/* ---- lending ---- */
+
+/* Finds the first connected members, and returns their number. */
+static uint32_t choose_members(const struct session_share *share,
+                               struct session_sub *out[SESSION_SLOTS + 1])
+{
+    uint32_t count = 0;
+    DUN_LIST_EACH (sub, &share->members, struct session_sub, in_share) {
+        if (sub->state->record->owner == NULL) continue;
+        uint32_t i = count;
+        for (; i != 0 && session_member_precedes(sub, out[i - 1]); i--)
+            out[i] = out[i - 1];
+        out[i] = sub;
+        count += count < SESSION_SLOTS;
+    }
+    return count;
+}
+
+static void tell_holder(struct session_run *run, enum session_entry_type type,
+                        const struct session_slot *slot, uint32_t index)
+{
+    session_notify(run, slot->holder->state->record,
+                   (struct session_entry){.type = type,
+                                          .id = slot->holder->id,
+                                          .slot = index,
+                                          .lease = slot->lease,
+                                          .seq = slot->seq,
+                                          .sent_to = slot->sent_to});
+}
+
+static void lend(struct session_run *run, struct session_share *share)
+{
+    struct session_sub *members[SESSION_SLOTS + 1];
+    uint32_t count = choose_members(share, members);
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++) {
+        struct session_slot *slot = &share->slots[i];
+        struct session_sub *next = count == 0 ? NULL : members[i * count / SESSION_SLOTS];
+        if (slot->sent_to > run->head) slot->sent_to = run->head;
+        if (slot->holder == next || slot->is_recalled) continue;
+        if (rules_slot_waits_for_return(slot->holder != NULL)) {
+            slot->is_recalled = true;
+            tell_holder(run, SESSION_RECALLED, slot, i);
+        } else {
+            slot->holder = next;
+            slot->lease++;
+            tell_holder(run, SESSION_LENT, slot, i);
+        }
+    }
+}
+
+void session_lend_slots(struct session_run *run)
+{
+    struct dun_list *changed = &run->table->states.changed;
+    while (!dun_list_empty(changed))
+        lend(run, DUN_CONTAINER(dun_list_pop(changed), struct session_share, in_changed));
+}
