@@ -68,10 +68,11 @@ struct session_entry {
     struct dun_slice will; /* an encoded publish (store/op.h) to the same tree, or empty */
 };
 
-/* What a subscription counts towards SESSION_SUBS_BYTES_MAX. */
+/* What a subscription counts towards SESSION_SUBS_BYTES_MAX. No entry about it or a slot is longer. */
 static inline uint32_t session_sub_bytes(struct dun_slice filter)
 {
-    return (uint32_t)filter.len + 32;
+    return (uint32_t)filter.len + 40 +
+           (dun_slice_starts(filter, SESSION_SHARE_PREFIX) ? 56 * SESSION_SLOTS : 0);
 }
 
 /* Returns the slot of the message at @offset. The golden ratio spreads any regular run of offsets evenly. */

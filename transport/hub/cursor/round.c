@@ -475,6 +475,11 @@ bool sub_is_in_round(const struct sub *sub)
     return r != NULL && (r->is_first || r->kind != LOG_NO_ROUND);
 }
 
+bool sub_owes_values(const struct sub *sub)
+{
+    return sub->repeats || sub_is_in_round(sub);
+}
+
 uint64_t sub_offset_of(const struct sub *sub, const struct store_msg *m)
 {
     return sub_is_in_round(sub) ? round_of(sub)->pager.held->seq : m->seq;

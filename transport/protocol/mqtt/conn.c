@@ -39,6 +39,23 @@ bool mqtt_conn_may_submit(struct mqtt_conn *c)
     return !c->is_held && pace_admits(c->session);
 }
 
+bool mqtt_conn_submit(struct mqtt_conn *c, uint32_t tag, struct dun_buf *commands)
+{
+    dun_err e = mqtt_submit_commands(c->session, tag, dun_buf_view(commands));
+    dun_buf_deinit(commands);
+    if (e == DUN_OK)
+        c->unanswered++;
+    else
+        mqtt_conn_fail(c, e);
+    return e == DUN_OK;
+}
+
+uint32_t mqtt_limit_expiry(const struct mqtt_conn *c, uint32_t seconds)
+{
+    uint32_t max_s = c->session->hub->options->mqtt.session_expiry_max_s;
+    return seconds < max_s ? seconds : max_s;
+}
+
 /* ---- output ---- */
 
 struct dun_buf *mqtt_packet(const struct mqtt_conn *c)
@@ -57,6 +74,20 @@ void mqtt_send(const struct mqtt_conn *c, size_t shared_len)
     memcpy(b->data + n, packet->data, packet->len);
     session_buffer_empty(packet);
     session_out_add(c->session, b);
+}
+
+bool mqtt_send_or_close(struct mqtt_conn *c)
+{
+    bool fits = c->session->hub->replies.len <= c->packet_max;
+    if (fits) {
+        mqtt_send(c, 0);
+        return true;
+    }
+    (void)mqtt_packet(c);
+    mqtt_conn_refuse(c, dun_slice("", 0),
+                     (struct mqtt_problem){MQTT_TOO_LARGE,
+                                           "the reply exceeds the client's Maximum Packet Size"});
+    return false;
 }
 
 const char *mqtt_explain(const struct mqtt_conn *c, const char *why, size_t other_len)
@@ -93,25 +124,44 @@ void mqtt_log_refusal(const struct mqtt_conn *c, struct dun_slice topic,
 
 /* ---- the end ---- */
 
+void mqtt_conn_leave(struct mqtt_conn *c)
+{
+    enum { PIECE_BYTES = 32 << 10 };
+    struct mqtt_worker *w = mqtt_worker_of(c->session->hub);
+    struct dun_buf commands = {0};
+    DUN_LIST_EACH (ms, &c->subs, const struct mqtt_sub, in_conn) {
+        if (ms->position != NULL) mqtt_position_save(ms->position, true, &commands);
+        if (commands.len >= PIECE_BYTES) mqtt_worker_queue_all(w, &commands);
+    }
+    session_entry_write(
+        &commands, &(struct session_entry){.type = SESSION_DETACH,
+                                           .conn = c->node.hash,
+                                           .flags = (c->keeps_will ? SESSION_WITH_WILL : 0U) |
+                                                    (c->has_new_expiry ? SESSION_NEW_EXPIRY : 0U),
+                                           .expiry_s = c->expiry_s,
+                                           .sent_to = c->sent_to});
+    mqtt_worker_queue_all(w, &commands);
+    c->state = MQTT_LEAVING;
+}
+
 void mqtt_conn_end(struct mqtt_conn *c)
 {
     struct hub *h = c->session->hub;
     struct mqtt_worker *w = mqtt_worker_of(h);
     enum mqtt_state state = c->state;
+    if (state == MQTT_ATTACHING || state == MQTT_CONNECTED) mqtt_conn_leave(c);
     c->state = MQTT_ENDED;
     if (state == MQTT_NEW || state == MQTT_ENDED) return;
     dun_map_remove(&w->conns, &c->node);
     counter_set(&h->counters, COUNTER_MQTT_CLIENTS, w->conns.count);
-    if (state == MQTT_LOGGED_IN) return;
-    mqtt_worker_queue(w, &(struct session_entry){.type = SESSION_DETACH,
-                                                 .conn = c->node.hash,
-                                                 .flags = c->keeps_will ? SESSION_WITH_WILL : 0});
 }
 
 void mqtt_conn_close(struct mqtt_conn *c, struct mqtt_problem problem)
 {
     struct session *s = c->session;
     if (c->state == MQTT_CONNECTED && c->version == MQTT_5 && problem.reason != MQTT_SUCCESS) {
+        if (problem.reason == MQTT_UNAVAILABLE)
+            problem.reason = MQTT_BUSY; /* only a CONNACK has it */
         problem.why = mqtt_explain(c, problem.why, 0);
         mqtt_write_disconnect(mqtt_packet(c), problem);
         mqtt_send(c, 0);

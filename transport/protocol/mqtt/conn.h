@@ -5,16 +5,16 @@
 #define DUN_TRANSPORT_PROTOCOL_MQTT_CONN_H
 
 #include "base/u16_set.h"
-#include "transport/codec/mqtt.h"
 #include "transport/protocol/identity.h"
-#include "transport/protocol/mqtt/worker.h"
+#include "transport/protocol/mqtt/position.h"
 #include "transport/protocol/ws.h"
 
 enum {
     MQTT_SUBS_MAX = 10000,
     MQTT_WINDOW_MAX = 1024, /* deliveries that a client has not acknowledged */
     /* Backpressure limits publishes long before this, so only unreleased ones with QoS 2 can reach it. */
-    MQTT_RECEIVE_MAX = 16384
+    MQTT_RECEIVE_MAX = 16384,
+    MQTT_ALIASES_MAX = 64
 };
 
 enum mqtt_state {
@@ -22,25 +22,10 @@ enum mqtt_state {
     MQTT_LOGGED_IN, /* its ATTACH waits for room, or for the worker's channel of notices */
     MQTT_ATTACHING,
     MQTT_CONNECTED,
+    /* It has sent DISCONNECT, and is closed once its DETACH is committed. So a client that waits for that can
+     * connect at any peer, and takes over no will. */
+    MQTT_LEAVING,
     MQTT_ENDED
-};
-
-struct mqtt_sub {
-    struct dun_list_node in_conn;
-    struct dun_list_node in_queue; /* in mqtt_work.unplaced, .failed or .blocked */
-    struct sub *cursor;            /* NULL: it is to be placed */
-    struct mqtt_request *request;  /* whose SUBACK it waits for; NULL: none */
-    /* Its client was offered all messages up to this offset. 0: it has no position yet. */
-    uint64_t passed;
-    uint64_t gap_to;     /* the end of the last loss that was reported */
-    uint32_t identifier; /* of MQTT 5; 0: none */
-    uint16_t index;      /* in `request` */
-    uint16_t salt;       /* of its packet identifiers */
-    uint16_t len;
-    uint8_t options;
-    uint8_t gap;      /* enum hub_gap, for its next message */
-    bool owes_values; /* its client is yet to get all retained messages */
-    char filter[];
 };
 
 /* The state that an idle connection does not need. It is allocated while any of it is set. */
@@ -51,7 +36,7 @@ struct mqtt_work {
     uint32_t first_reply;   /* the tag of the first one in `replies` */
     uint32_t replies_sent;  /* so many at the front are done */
     struct dun_u16_set unreleased;
-    /* subscribe.c */
+    /* subs.c and subscribe.c */
     struct dun_list requests, unplaced;
     struct dun_list failed; /* subscriptions to be placed again at the next timer */
     /* deliver.c */
@@ -67,12 +52,17 @@ struct mqtt_conn {
     struct dun_map_node node; /* in the worker's `conns`; its hash is the connection's id */
     struct dun_blob *client, *acl;
     struct mqtt_work *work; /* may be NULL */
+    struct dun_blob *
+        *aliases; /* the topics of its MQTT_ALIASES_MAX aliases; NULL until the first */
     struct dun_list subs;
+    uint64_t sent_to;   /* the highest offset that it was sent with QoS 1 */
     uint64_t number;    /* the next running number */
     uint64_t publisher; /* a hash of its user and client id, for No Local */
     uint64_t heard_ms;
     struct dun_rate_window commands;
     uint32_t packet_max;
+    uint32_t expiry_s;                  /* not 0: its session is persistent */
+    uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
     uint16_t keep_alive_s, window_max, sub_count;
     uint16_t unanswered; /* requests to the cluster */
     uint16_t received;   /* publishes that count towards MQTT_RECEIVE_MAX */
@@ -83,21 +73,14 @@ struct mqtt_conn {
     bool waits : 1;       /* its next packet cannot run yet */
     bool is_held : 1;     /* the hub has put off a request, which no other may overtake */
     bool keeps_will : 1;
+    bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */
+    bool has_new_expiry : 1;                  /* from its DISCONNECT */
+    bool awaits_session : 1, is_resumed : 1;  /* see connect.c */
 };
 
 static inline struct mqtt_conn *mqtt_conn(const struct session *s)
 {
     return s->state;
-}
-
-static inline struct dun_slice mqtt_sub_filter(const struct mqtt_sub *ms)
-{
-    return dun_slice(ms->filter, ms->len);
-}
-
-static inline struct mqtt_sub *mqtt_sub_of(const struct sub *cursor)
-{
-    return (struct mqtt_sub *)(uintptr_t)sub_tag(cursor); /* NOLINT(performance-no-int-to-ptr) */
 }
 
 struct mqtt_work *mqtt_work(struct mqtt_conn *c); /* c->work for writing */
@@ -107,11 +90,17 @@ bool mqtt_channel_of(const struct mqtt_conn *c, struct dun_slice topic, char tex
                      struct dun_slice *out);
 /* Returns false if the connection's next request to the cluster must wait. It is resumed later. */
 bool mqtt_conn_may_submit(struct mqtt_conn *c);
+/* Submits @commands with the next running number, and frees them. Returns false if that has closed @c. */
+bool mqtt_conn_submit(struct mqtt_conn *c, uint32_t tag, struct dun_buf *commands);
+/* Returns the expiry that a client gets if it asks for @seconds. */
+uint32_t mqtt_limit_expiry(const struct mqtt_conn *c, uint32_t seconds);
 
 /* Returns an empty buffer for a packet, which mqtt_send() sends. */
 struct dun_buf *mqtt_packet(const struct mqtt_conn *c);
 /* @shared_len: so many bytes of the packet follow in another piece. */
 void mqtt_send(const struct mqtt_conn *c, size_t shared_len);
+/* For a reply that may exceed the client's Maximum Packet Size. Returns false if it has closed instead. */
+bool mqtt_send_or_close(struct mqtt_conn *c);
 /* Returns @why if the client takes it in a packet that has @other_len other bytes, and otherwise NULL. */
 const char *mqtt_explain(const struct mqtt_conn *c, const char *why, size_t other_len);
 
@@ -121,7 +110,9 @@ void mqtt_log(const struct mqtt_conn *c, const char *event, struct dun_slice top
 /* The same for a packet that is refused, which it also counts. */
 void mqtt_log_refusal(const struct mqtt_conn *c, struct dun_slice topic,
                       struct mqtt_problem problem);
-/* Ends the session in the store, but leaves the connection to its caller. */
+/* Queues the DETACH of a connected client, and begins MQTT_LEAVING. */
+void mqtt_conn_leave(struct mqtt_conn *c);
+/* Ends the connection in the store, but leaves its socket to the caller. */
 void mqtt_conn_end(struct mqtt_conn *c);
 /* Closes the connection. Before its CONNACK, a client is told nothing, so that it tries again. Afterwards, a
  * client of MQTT 5 is told any reason but MQTT_SUCCESS. */

@@ -3,7 +3,7 @@
 
 #include "transport/protocol/mqtt/login.h"
 #include "transport/protocol/mqtt/message.h"
-#include "transport/protocol/mqtt/notices.h"
+#include "transport/protocol/mqtt/subs.h"
 
 static void take_settings(struct mqtt_conn *c, const struct mqtt_connect *p)
 {
@@ -16,6 +16,10 @@ static void take_settings(struct mqtt_conn *c, const struct mqtt_connect *p)
     c->packet_max = p->packet_max;
     c->window_max = p->receive_max < MQTT_WINDOW_MAX ? p->receive_max : MQTT_WINDOW_MAX;
     c->wants_problems = p->wants_problems;
+    uint32_t asked_s = p->version == MQTT_5 ? p->expiry_s : p->clean ? 0 : UINT32_MAX;
+    c->expiry_s = mqtt_limit_expiry(c, asked_s);
+    c->asked_expiry = asked_s != 0;
+    c->is_expiry_cut = c->expiry_s != asked_s;
 }
 
 static bool log_in(struct mqtt_conn *c, const struct mqtt_connect *p)
@@ -72,13 +76,16 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     return true;
 }
 
-static void attach(struct mqtt_conn *c, struct dun_slice will)
+static void attach(struct mqtt_conn *c, const struct mqtt_connect *p, struct dun_slice will)
 {
     struct session *s = c->session;
     struct mqtt_worker *w = mqtt_worker_of(s->hub);
     struct dun_buf command = {0};
     const struct session_entry e = {.type = SESSION_ATTACH,
                                     .worker = w->id,
+                                    .flags = p->clean ? SESSION_CLEAN : 0,
+                                    .expiry_s = c->expiry_s,
+                                    .delay_s = p->will_delay_s,
                                     .peer = dun_slice_str(s->hub->options->name),
                                     .user = dun_blob_text(c->who.user),
                                     .client = dun_blob_text(c->client),
@@ -86,14 +93,8 @@ static void attach(struct mqtt_conn *c, struct dun_slice will)
     /* If the client has just said goodbye here, its old will must be gone before this takes over. */
     mqtt_worker_flush(w, false);
     session_entry_write(&command, &e);
-    dun_err err = mqtt_submit_commands(s, 0, dun_buf_view(&command));
-    dun_buf_deinit(&command);
-    if (err != DUN_OK) {
-        mqtt_conn_fail(c, err);
-        return;
-    }
-    c->unanswered++;
-    c->state = MQTT_ATTACHING;
+    c->awaits_session = true;
+    if (mqtt_conn_submit(c, 0, &command)) c->state = MQTT_ATTACHING;
 }
 
 bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p)
@@ -102,7 +103,7 @@ bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p)
     if (c->state == MQTT_NEW && !log_in(c, p)) return false;
     if (!mqtt_worker_listens(mqtt_worker_of(c->session->hub)) || !mqtt_conn_may_submit(c))
         return false;
-    if (!p->has_will || encode_will(c, &p->will, &will)) attach(c, dun_buf_view(&will));
+    if (!p->has_will || encode_will(c, &p->will, &will)) attach(c, p, dun_buf_view(&will));
     dun_buf_deinit(&will);
     return true;
 }
@@ -111,26 +112,55 @@ static void accept_client(struct mqtt_conn *c)
 {
     struct session *s = c->session;
     const struct mqtt_connack connack = {
-        .has_expiry = true,
+        .session_present = c->is_resumed,
+        .has_expiry = c->is_expiry_cut,
+        .expiry_s = c->expiry_s,
+        .has_shares = true,
+        .alias_max = MQTT_ALIASES_MAX,
         .packet_max = hub_max_message_size(s->hub->options),
         .receive_max = MQTT_RECEIVE_MAX,
         .assigned_client = c->is_assigned ? dun_blob_text(c->client) : dun_slice("", 0)};
     mqtt_write_connack(mqtt_packet(c), c->version, &connack);
-    mqtt_send(c, 0);
+    if (!mqtt_send_or_close(c)) return;
     c->state = MQTT_CONNECTED;
     c->keeps_will = true;
     c->heard_ms = s->hub->now_ms;
     session_watch(s);
+    session_wake(s);
     session_arm(s, session_now_s(s->hub) + 1);
+}
+
+/* The result of an ATTACH and the notices of its session may come in either order. */
+static void accept_if_ready(struct mqtt_conn *c)
+{
+    if (c->state == MQTT_ATTACHING && c->unanswered == 0 && !c->awaits_session) accept_client(c);
 }
 
 void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r)
 {
     struct mqtt_problem problem;
-    if (r->err == DUN_OK)
-        accept_client(c);
-    else if (mqtt_is_refusal(r->err, &problem))
+    if (r->err != DUN_OK && mqtt_is_refusal(r->err, &problem))
         mqtt_conn_refuse(c, dun_slice("", 0), problem);
-    else
-        mqtt_conn_fail(c, r->err);
+    else if (r->err != DUN_OK || r->seq == 0)
+        mqtt_conn_fail(c, r->err != DUN_OK ? r->err : DUN_E_TIMEOUT);
+    else if (r->seq == SESSION_DONE)
+        c->awaits_session = false;
+    accept_if_ready(c);
+}
+
+void mqtt_connect_restore(struct mqtt_conn *c, const struct session_entry *e)
+{
+    struct dun_buf command = {0};
+    if (e->type == SESSION_SUBSCRIBE) mqtt_sub_restore(c, e);
+    if (e->type == SESSION_UNRELEASED)
+        (void)dun_u16_set_add(&mqtt_work(c)->unreleased, (uint16_t)e->id);
+    if (e->type != SESSION_RESUMED) return;
+    c->awaits_session = false;
+    c->is_resumed = mqtt_subs_resume(c, e);
+    if (!c->is_resumed) {
+        dun_u16_set_deinit(&mqtt_work(c)->unreleased);
+        session_entry_write(&command, &(struct session_entry){.type = SESSION_CLEAR});
+        (void)mqtt_conn_submit(c, 0, &command);
+    }
+    accept_if_ready(c);
 }

@@ -8,5 +8,7 @@
 
 bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p); /* false: it has to wait */
 void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r);
+/* Takes one of the notices by which the store hands over a resumed session. */
+void mqtt_connect_restore(struct mqtt_conn *c, const struct session_entry *e);
 
 #endif

@@ -5,12 +5,6 @@
 
 enum { SHARED_MIN = 512 /* a smaller payload costs less to copy than to share */ };
 
-struct mqtt_sent {
-    struct dun_map_node node; /* in the worker's table, by window_key() */
-    struct dun_list_node in_window;
-    enum mqtt_type awaits;
-};
-
 /* ---- bytes that subscribers share ---- */
 
 struct packet_encoding {
@@ -85,19 +79,21 @@ static struct mqtt_sent *find_sent(const struct mqtt_conn *c, uint16_t id)
     return DUN_ITEM(dun_map_get(table_of(c), window_key(c, id)), struct mqtt_sent, node);
 }
 
-static void add_sent(struct mqtt_conn *c, const struct mqtt_delivery *d)
+static struct mqtt_sent *add_sent(struct mqtt_conn *c, const struct mqtt_delivery *d)
 {
     struct mqtt_sent *sent = dun_malloc(sizeof *sent);
     *sent = (struct mqtt_sent){.awaits = d->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC};
     dun_map_insert(table_of(c), &sent->node, window_key(c, d->id));
     dun_list_append(&mqtt_work(c)->window, &sent->in_window);
     c->work->window_count++;
+    return sent;
 }
 
 static void remove_sent(struct mqtt_conn *c, struct mqtt_sent *sent)
 {
     dun_map_remove(table_of(c), &sent->node);
     dun_list_remove(&sent->in_window);
+    dun_list_remove(&sent->in_position);
     c->work->window_count--;
     dun_free(sent);
 }
@@ -133,6 +129,7 @@ void mqtt_on_ack(struct mqtt_conn *c, const struct mqtt_packet *p)
         mqtt_write_ack(mqtt_packet(c), c->version, MQTT_PUBREL, p->id, result);
         mqtt_send(c, 0);
     } else if (sent != NULL) {
+        if (sent->position != NULL) mqtt_position_acknowledged(sent);
         remove_sent(c, sent);
         wake_blocked(c);
     }
@@ -150,27 +147,33 @@ bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
 {
     struct mqtt_conn *c = mqtt_conn(sub_session(cursor));
     struct mqtt_sub *ms = mqtt_sub_of(cursor);
-    if (ms->request != NULL) return false; /* its SUBACK wakes it */
+    if (ms->request != NULL || c->state != MQTT_CONNECTED) return false; /* its SUBACK wakes it */
     if ((ms->options & MQTT_OPTION_QOS) == 0 || c->work == NULL) return true;
     if (c->work->window_count < c->window_max && find_sent(c, packet_id(cursor, m)) == NULL)
         return true;
     if (mqtt_stored_of(m).message.qos == 0) return true;
+    if (ms->position != NULL && mqtt_position_skips(ms->position, m, 1)) return true;
     if (!dun_list_linked(&ms->in_queue)) dun_list_append(&c->work->blocked, &ms->in_queue);
     return false;
 }
 
+void mqtt_report_gap(const struct mqtt_conn *c, struct mqtt_sub *ms, enum hub_gap reason)
+{
+    const char *why = reason == HUB_GAP_EPOCH_CHANGED
+                          ? "the cluster has begun a new epoch, so messages may be lost"
+                          : "messages left the history before this subscriber got them; "
+                            "raise history_size, history_ttl or store.max_memory";
+    ms->gap = (uint8_t)reason;
+    counter_add(&c->session->hub->counters, COUNTER_LOST + reason, 1);
+    mqtt_log(c, "mqtt_gap", mqtt_sub_filter(ms), (struct mqtt_problem){.why = why});
+}
+
 void mqtt_passed(struct sub *cursor, const struct sub_gap *gap)
 {
-    const struct mqtt_conn *c = mqtt_conn(sub_session(cursor));
     struct mqtt_sub *ms = mqtt_sub_of(cursor);
     if (gap->to <= ms->gap_to) return;
     ms->gap_to = gap->to;
-    ms->gap = (uint8_t)gap->reason;
-    counter_add(&c->session->hub->counters, COUNTER_LOST + gap->reason, 1);
-    mqtt_log(c, "mqtt_gap", mqtt_sub_filter(ms),
-             (struct mqtt_problem){.why =
-                                       "messages left the history before this subscriber got them; "
-                                       "raise history_size, history_ttl or store.max_memory"});
+    mqtt_report_gap(mqtt_conn(sub_session(cursor)), ms, gap->reason);
 }
 
 /* Returns false if @m has expired. Otherwise sets what is left of its lifetime. */
@@ -204,6 +207,25 @@ static void note_position(struct sub *cursor, const struct store_msg *m)
     if (m->skipped) mqtt_passed(cursor, &(struct sub_gap){.reason = HUB_GAP_EXPIRED, .to = m->seq});
     if (ms->owes_values && sub_is_in_round(cursor)) ms->owes_values = false;
     ms->passed = m->seq;
+    if (ms->position != NULL) mqtt_position_touch(ms->position);
+}
+
+/* Gives @d its packet identifier, and keeps it in the window. @passed is the position before @m. */
+static void await_ack(struct sub *cursor, const struct store_msg *m, uint64_t passed,
+                      struct mqtt_delivery *d)
+{
+    struct mqtt_conn *c = mqtt_conn(sub_session(cursor));
+    struct mqtt_position *p = mqtt_sub_of(cursor)->position;
+    uint64_t offset = sub_offset_of(cursor, m);
+    d->id = packet_id(cursor, m);
+    struct mqtt_sent *sent = add_sent(c, d);
+    if (p == NULL) return;
+    sent->before = sub_is_in_round(cursor) || d->gap != NULL ? passed : offset - 1;
+    sent->is_value = m->retained;
+    mqtt_position_sent(p, sent, offset);
+    d->dup = offset <= p->sent_to && (!m->retained || p->repeats_values);
+    if (m->retained && m->seq != 0) p->repeats_values = false;
+    if (offset > c->sent_to) c->sent_to = offset;
 }
 
 const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct store_msg *m)
@@ -213,8 +235,10 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     struct mqtt_stored stored = mqtt_stored_of(m);
     const struct mqtt_message *message = &stored.message;
     struct mqtt_delivery d = plain_delivery(message);
+    uint64_t passed = ms->passed;
     note_position(cursor, m);
     d.qos = qos_of(ms, message);
+    if (ms->position != NULL && mqtt_position_skips(ms->position, m, d.qos)) return NULL;
     d.retain = m->retained || (message->retain && (ms->options & MQTT_OPTION_KEEP_RETAIN) != 0);
     d.identifier = ms->identifier;
     d.has_expiry = message->has_expiry;
@@ -227,10 +251,7 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     if (d.qos == 0 && !d.retain && d.identifier == 0 && !d.has_expiry && d.gap == NULL)
         return plain_encoding(c);
 
-    if (d.qos != 0) {
-        d.id = packet_id(cursor, m);
-        add_sent(c, &d);
-    }
+    if (d.qos != 0) await_ack(cursor, m, passed, &d);
     bool shares = d.payload_len >= SHARED_MIN;
     struct dun_buf *packet = mqtt_packet(c);
     mqtt_write_delivery(packet, c->version, &d);

@@ -13,6 +13,8 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
 void mqtt_passed(struct sub *cursor, const struct sub_gap *gap);
 extern const struct hub_encoding mqtt_payload_encoding;
 
+/* Counts and logs a loss, and notes it for the next message of @ms. */
+void mqtt_report_gap(const struct mqtt_conn *c, struct mqtt_sub *ms, enum hub_gap reason);
 void mqtt_on_ack(struct mqtt_conn *c, const struct mqtt_packet *p); /* PUBACK, PUBREC or PUBCOMP */
 void mqtt_drop_window(struct mqtt_conn *c);
 

@@ -13,6 +13,7 @@ enum {
     /* Anybody may send a CONNECT. This has room for a token, and for the largest will. */
     CONNECT_MAX = DUN_TOKEN_MAX + UINT16_MAX + 2 * DUN_TAGS_MAX,
     ATTACH_WAIT_S = 30,
+    LEAVE_WAIT_S = 3,
     NEW_CHANNELS = 20000 /* a gateway publishes for many devices */
 };
 
@@ -27,14 +28,24 @@ static bool on_disconnect(struct mqtt_conn *c, const struct mqtt_packet *p)
 {
     /* The DETACH follows all requests that are in flight, but would overtake one that is held. */
     if (c->is_held || !mqtt_subs_are_settled(c)) return false;
+    if (p->ack.has_expiry && p->ack.expiry_s != 0 && !c->asked_expiry) {
+        refuse(c, MQTT_PROTOCOL_ERROR,
+               "a session without an expiry cannot get one in a DISCONNECT");
+        return true;
+    }
+    c->has_new_expiry = p->ack.has_expiry;
+    if (p->ack.has_expiry) c->expiry_s = mqtt_limit_expiry(c, p->ack.expiry_s);
     c->keeps_will = p->ack.reason != MQTT_SUCCESS;
-    mqtt_conn_close(c, (struct mqtt_problem){0});
+    mqtt_conn_leave(c);
+    session_arm(c->session, session_now_s(c->session->hub) + LEAVE_WAIT_S);
     return true;
 }
 
 static bool on_pingreq(struct mqtt_conn *c)
 {
     (void)sub_advance_idle(c->session);
+    DUN_LIST_EACH (ms, &c->subs, const struct mqtt_sub, in_conn)
+        if (ms->position != NULL) mqtt_position_touch(ms->position);
     session_charge(c->session, (size_t)c->sub_count * WORK_COMMAND);
     mqtt_write_pingresp(mqtt_packet(c));
     mqtt_send(c, 0);
@@ -121,6 +132,7 @@ static size_t run_packets(struct mqtt_conn *c, struct dun_slice bytes)
     struct session *s = c->session;
     size_t used = 0;
     for (;;) {
+        if (c->state == MQTT_LEAVING) return bytes.len;
         if (c->state == MQTT_CONNECTED) mqtt_subs_advance(c);
         c->waits = c->state == MQTT_ATTACHING;
         if (c->waits || used == bytes.len || s->phase != SESSION_OPEN || session_must_yield(s) ||
@@ -178,7 +190,7 @@ static bool wants_read(const struct session *s)
 static bool is_busy(const struct session *s)
 {
     const struct mqtt_conn *c = mqtt_conn(s);
-    return c->waits || c->is_held;
+    return c->waits || c->is_held || !mqtt_subs_are_settled(c);
 }
 
 /* ---- events of the hub ---- */
@@ -196,10 +208,12 @@ static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
     if (--c->unanswered == 0) c->is_held = false;
     if (c->state == MQTT_ATTACHING)
         mqtt_connect_replied(c, r);
+    else if ((tag & MQTT_TAG_OF_REQUEST) != 0)
+        mqtt_request_replied(c, tag, r->err);
     else
         mqtt_publish_replied(c, tag, r->err);
     if (!s->in_input) mqtt_conn_trim(c);
-    if (c->waits && !pace_is_paused(s)) session_wake(s);
+    if ((c->waits || !mqtt_subs_are_settled(c)) && !pace_is_paused(s)) session_wake(s);
 }
 
 static void timer(struct session *s)
@@ -216,14 +230,14 @@ static void timer(struct session *s)
                            : c->waits                 ? ATTACH_WAIT_S * 1000ULL
                                                       : h->options->stale_s * 1000ULL;
     uint64_t due_ms = patience_ms == 0 ? UINT64_MAX / 2 : c->heard_ms + patience_ms;
-    if (left_s == 0) {
+    if (left_s == 0 || c->state == MQTT_LEAVING) {
         mqtt_conn_close(
             c, (struct mqtt_problem){MQTT_CONNECT_TIME, "the token or the grant has expired"});
     } else if (h->now_ms >= due_ms && (c->waits || !session_input_waits(s))) {
         mqtt_conn_close(c, (struct mqtt_problem){MQTT_KEEP_ALIVE_TIMEOUT,
                                                  "the client was silent for too long"});
     } else {
-        uint64_t due_s = c->waits ? now_s + 1 : (due_ms + 999) / 1000;
+        uint64_t due_s = c->waits ? now_s + 1 : due_ms / 1000;
         if (left_s > UINT16_MAX) left_s = UINT16_MAX;
         if (h->now_ms < due_ms) s->late_reads = 0;
         session_arm(s, due_s < now_s + left_s ? due_s : now_s + left_s);
@@ -237,6 +251,11 @@ static void close_session(struct session *s, enum hub_close why)
     struct mqtt_problem problem = {MQTT_UNAVAILABLE, "this peer cannot serve the client now"};
     if (why == HUB_CLOSE_SHUTDOWN) problem = (struct mqtt_problem){MQTT_SHUTTING_DOWN, NULL};
     if (why == HUB_CLOSE_MOVED) problem = (struct mqtt_problem){MQTT_USE_ANOTHER_SERVER, NULL};
+    if (why > HUB_CLOSE_MOVED) {
+        problem.why = why == HUB_CLOSE_MISSED ? "this peer has missed messages for the client"
+                                              : "the client does not read what it is sent";
+        mqtt_log(mqtt_conn(s), "mqtt_closed", dun_slice("", 0), problem);
+    }
     mqtt_conn_close(mqtt_conn(s), problem);
 }
 
@@ -265,6 +284,8 @@ static bool refresh(struct session *s, struct dun_slice terms)
 static void deinit(struct session *s)
 {
     struct mqtt_conn *c = mqtt_conn(s);
+    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn)
+        ms->cursor = NULL; /* the hub has freed it */
     mqtt_conn_end(c);
     mqtt_drop_window(c);
     mqtt_subs_deinit(c);
@@ -273,6 +294,9 @@ static void deinit(struct session *s)
         dun_u16_set_deinit(&c->work->unreleased);
         dun_free(c->work);
     }
+    for (size_t i = 0; c->aliases != NULL && i < MQTT_ALIASES_MAX; i++)
+        dun_blob_unref(c->aliases[i]);
+    dun_free(c->aliases);
     proto_ws_deinit(s);
     identity_deinit(&c->who);
     dun_blob_unref(c->client);

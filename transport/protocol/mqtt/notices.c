@@ -1,7 +1,9 @@
 /* transport/protocol/mqtt/notices.c: see the header. */
 #include "transport/protocol/mqtt/notices.h"
 
+#include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
+#include "transport/protocol/mqtt/subs.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -19,18 +21,6 @@ static void drop_cursor(struct mqtt_worker *w)
 {
     if (w->cursor != NULL) sub_destroy(w->cursor);
     w->cursor = NULL;
-}
-
-bool mqtt_worker_listens(struct mqtt_worker *w)
-{
-    static const struct sub_options options = {.recoverable = true, .positioned = true};
-    char text[DUN_CHANNEL_MAX];
-    if (w->cursor == NULL && !w->missed) {
-        struct dun_slice channel = session_channel(mqtt_root(w), w->id, text);
-        w->cursor = sub_create(w->session, channel, hub_ns(w->session->hub, channel), &options);
-        if (w->cursor != NULL) sub_start(w->cursor, &(struct sub_resume){.skips_values = true});
-    }
-    return w->cursor != NULL && !sub_is_placing(w->cursor) && !w->missed;
 }
 
 static void started(struct session *s, struct sub *cursor, const struct sub_start *st)
@@ -77,7 +67,9 @@ static void begin_anew(struct mqtt_worker *w)
     DUN_MAP_EACH (c, &w->conns, struct mqtt_conn, node)
         if (c->state != MQTT_LOGGED_IN) mqtt_conn_close(c, problem);
     /* A rollback may have brought back connections that this worker has forgotten. */
-    mqtt_worker_queue(w, &(struct session_entry){.type = SESSION_RETIRE, .worker = w->id});
+    struct dun_buf command = {0};
+    session_entry_write(&command, &(struct session_entry){.type = SESSION_RETIRE, .worker = w->id});
+    mqtt_worker_queue_all(w, &command);
     drop_cursor(w);
     w->id = draw_id();
     w->missed = false;
@@ -87,7 +79,7 @@ static void take_notice(struct mqtt_worker *w, const struct session_entry *e)
 {
     struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e->conn), struct mqtt_conn, node);
     if (e->type == SESSION_RETIRED) w->missed = true;
-    if (c == NULL) return;
+    if (c == NULL || c->state == MQTT_LEAVING || c->session->phase != SESSION_OPEN) return;
     if (e->type == SESSION_TAKEN_OVER || e->type == SESSION_REMOVED) {
         struct mqtt_problem problem = {MQTT_TAKEN_OVER, "another connection has this client id"};
         if (e->type == SESSION_REMOVED)
@@ -95,6 +87,10 @@ static void take_notice(struct mqtt_worker *w, const struct session_entry *e)
                 (struct mqtt_problem){MQTT_ADMINISTRATIVE, "an operator has removed the session"};
         mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
         mqtt_conn_close(c, problem);
+    } else if (e->type == SESSION_LENT || e->type == SESSION_RECALLED) {
+        mqtt_sub_move_slot(c, e);
+    } else if (c->state == MQTT_ATTACHING) {
+        mqtt_connect_restore(c, e);
     }
 }
 
@@ -125,10 +121,23 @@ static size_t input(struct session *s, uint8_t *data, size_t len)
     return len;
 }
 
+static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
+{
+    struct mqtt_worker *w = s->state;
+    struct dun_buf done = mqtt_worker_replied(w, tag, r->err);
+    struct mp_reader in = mp_reader(dun_buf_view(&done));
+    for (struct session_entry e; session_entry_read(&in, &e);) {
+        struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e.conn), struct mqtt_conn, node);
+        if (e.type == SESSION_DETACH && c != NULL) mqtt_conn_close(c, (struct mqtt_problem){0});
+    }
+    dun_buf_deinit(&done);
+}
+
 static void timer(struct session *s)
 {
     /* A position that stood still would meet the marks of dropped channels, and look like a loss. */
     (void)sub_advance_idle(s);
+    mqtt_positions_save(s->state);
     mqtt_worker_flush(s->state, true);
     session_wake(s);
     session_arm(s, session_now_s(s->hub) + 1);
@@ -159,7 +168,7 @@ void mqtt_worker_ensure(struct hub *h)
                                              .timer = timer,
                                              .close = stay_open,
                                              .deinit = deinit,
-                                             .replied = mqtt_worker_replied,
+                                             .replied = replied,
                                              .started = started,
                                              .restart = restart,
                                              .begin_message = keep_notice};

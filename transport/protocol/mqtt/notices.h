@@ -9,7 +9,5 @@
 #include "transport/protocol/mqtt/worker.h"
 
 void mqtt_worker_ensure(struct hub *h); /* creates the worker's state, unless it has one */
-/* Returns true if (1) holds. Otherwise the connections that have logged in are woken once it does. */
-bool mqtt_worker_listens(struct mqtt_worker *w);
 
 #endif

@@ -79,7 +79,9 @@ static void settle_error(struct mqtt_conn *c, uint32_t tag, struct dun_slice top
     settle(c, tag, problem);
 }
 
-static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message *m)
+/* Unless @unreleased is 0, the session keeps it as a packet identifier. */
+static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message *m,
+                   uint16_t unreleased)
 {
     char name[DUN_CHANNEL_MAX];
     struct publish_request q;
@@ -91,6 +93,7 @@ static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message 
         return;
     }
     q.tag = tag;
+    q.message.options.fence.packet_id = unreleased;
     dun_err e = publish_submit(c->session->hub, &q);
     if (e != DUN_OK) {
         settle_error(c, tag, m->topic, e);
@@ -100,42 +103,74 @@ static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message 
     c->is_held = c->number == number;
 }
 
+/* Gives @m the topic of its @alias, or the alias its topic. Returns false if that has closed @c. */
+static bool resolve_alias(struct mqtt_conn *c, uint16_t alias, struct mqtt_message *m)
+{
+    struct mqtt_problem problem = {MQTT_BAD_ALIAS, "a topic alias may be at most 64"};
+    if (alias <= MQTT_ALIASES_MAX) {
+        if (c->aliases == NULL)
+            c->aliases = dun_calloc(MQTT_ALIASES_MAX, sizeof(struct dun_blob *));
+        /* A longer topic is refused all the same, and must not take more memory. */
+        size_t len = m->topic.len < DUN_CHANNEL_MAX ? m->topic.len : DUN_CHANNEL_MAX;
+        if (len != 0) dun_blob_set(&c->aliases[alias - 1], dun_slice(m->topic.data, len));
+        m->topic = dun_blob_text(c->aliases[alias - 1]);
+        if (m->topic.len != 0) return true;
+        problem = (struct mqtt_problem){MQTT_PROTOCOL_ERROR,
+                                        "this connection has not set the topic alias"};
+    }
+    mqtt_conn_refuse(c, m->topic, problem);
+    return false;
+}
+
 bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
 {
-    const struct mqtt_message *m = &p->publish.message;
-    if (m->qos == 2 && c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id)) {
+    struct mqtt_message m = p->publish.message;
+    if (reply_count(c->work) >= REPLIES_MAX) return false;
+    if (p->publish.alias != 0 && !resolve_alias(c, p->publish.alias, &m)) return true;
+    if (m.qos == 2 && c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id)) {
         /* It is a repeat, unless the first copy is about to be refused. */
         if (c->unanswered != 0) return false;
         settle(c, owe_reply(c, MQTT_PUBREC, p->id), (struct mqtt_problem){0});
         return true;
     }
-    if (reply_count(c->work) >= REPLIES_MAX || !mqtt_conn_may_submit(c)) return false;
-    if (p->publish.alias != 0) {
-        mqtt_conn_refuse(
-            c, m->topic,
-            (struct mqtt_problem){MQTT_BAD_ALIAS, "this server takes no topic aliases"});
-    } else if (m->qos != 0 && c->version == MQTT_5 && c->received++ == MQTT_RECEIVE_MAX) {
-        mqtt_conn_refuse(c, m->topic,
+    if (!mqtt_conn_may_submit(c)) return false;
+    if (m.qos != 0 && c->version == MQTT_5 && c->received++ == MQTT_RECEIVE_MAX) {
+        mqtt_conn_refuse(c, m.topic,
                          (struct mqtt_problem){MQTT_RECEIVE_MAX_EXCEEDED,
                                                "the client has too many unreleased messages"});
-    } else {
-        if (m->qos == 2) (void)dun_u16_set_add(&mqtt_work(c)->unreleased, p->id);
-        submit(c, m->qos == 0 ? 0 : owe_reply(c, m->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p->id),
-               m);
+        return true;
     }
+    if (m.qos == 2) (void)dun_u16_set_add(&mqtt_work(c)->unreleased, p->id);
+    uint32_t tag = m.qos == 0 ? 0 : owe_reply(c, m.qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p->id);
+    submit(c, tag, &m, m.qos == 2 && c->expiry_s != 0 ? p->id : 0);
     return true;
 }
 
 bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p)
 {
-    if (reply_count(c->work) >= REPLIES_MAX) return false;
+    struct dun_buf command = {0};
+    bool known = c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id);
+    /* After the PUBCOMP, the client may use the identifier for a new message, at any peer. */
+    bool commits = known && c->expiry_s != 0;
+    if (reply_count(c->work) >= REPLIES_MAX || (commits && !mqtt_conn_may_submit(c))) return false;
     uint32_t tag = owe_reply(c, MQTT_PUBCOMP, p->id);
-    bool known = dun_u16_set_remove(&c->work->unreleased, p->id);
-    settle(c, tag, (struct mqtt_problem){known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL});
+    (void)dun_u16_set_remove(&c->work->unreleased, p->id);
+    if (commits) {
+        session_entry_write(&command,
+                            &(struct session_entry){.type = SESSION_RELEASE, .id = p->id});
+        (void)mqtt_conn_submit(c, tag, &command);
+    } else {
+        settle(c, tag, (struct mqtt_problem){known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL});
+    }
     return true;
 }
 
 void mqtt_publish_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
 {
-    settle_error(c, tag, dun_slice("", 0), e);
+    bool releases = tag != 0 && reply_at(c->work, (tag - c->work->first_reply) & TAG_MASK)->type ==
+                                    MQTT_PUBCOMP;
+    if (releases && e != DUN_OK)
+        mqtt_conn_fail(c, e); /* a PUBCOMP cannot say no */
+    else
+        settle_error(c, tag, dun_slice("", 0), e);
 }

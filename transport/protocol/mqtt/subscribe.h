@@ -1,25 +1,21 @@
-/* transport/protocol/mqtt/subscribe.h: a client's subscriptions, each of which has a cursor.
+/* transport/protocol/mqtt/subscribe.h: the packets SUBSCRIBE and UNSUBSCRIBE.
  * (1) A SUBACK waits until its cursors are placed, so the client gets all that is published afterwards. No
  *     message of a subscription precedes its SUBACK.
- * (2) Subscribing again keeps the cursor.
- * (3) If the hub ends a cursor, another takes its place at the subscription's position. */
+ * (2) If the store keeps a subscription, both replies also wait for the commit.
+ * (3) Subscribing again keeps the cursor. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_SUBSCRIBE_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_SUBSCRIBE_H
 
-#include "transport/protocol/mqtt/conn.h"
+#include "transport/protocol/mqtt/subs.h"
+
+enum { MQTT_TAG_OF_REQUEST = 1 << 25 /* this bit tells their tags from those of publish.c */ };
 
 /* These two return false if the packet has to wait. */
 bool mqtt_on_subscribe(struct mqtt_conn *c, const struct mqtt_packet *p);
 bool mqtt_on_unsubscribe(struct mqtt_conn *c, const struct mqtt_packet *p);
-/* Places cursors, and sends the replies that are due. Only input() may call it. */
+/* Places cursors, submits commands, and sends the replies that are due. Only input() may call it. */
 void mqtt_subs_advance(struct mqtt_conn *c);
-bool mqtt_subs_are_settled(const struct mqtt_conn *c); /* no SUBSCRIBE waits for its reply */
-void mqtt_subs_retry(struct mqtt_conn *c);             /* for the timer */
-void mqtt_subs_deinit(struct mqtt_conn *c);
-
-/* The functions of struct protocol. */
-void mqtt_sub_started(struct session *s, struct sub *cursor, const struct sub_start *st);
-void mqtt_sub_restart(struct session *s, struct sub *cursor);
-void mqtt_sub_unsubscribe(struct session *s, struct sub *cursor);
+bool mqtt_subs_are_settled(const struct mqtt_conn *c); /* no packet waits for its reply */
+void mqtt_request_replied(struct mqtt_conn *c, uint32_t tag, dun_err e);
 
 #endif

@@ -11,12 +11,11 @@ dun_err mqtt_submit_commands(struct session *s, uint32_t tag, struct dun_slice c
                             commands);
 }
 
-void mqtt_worker_queue(struct mqtt_worker *w, const struct session_entry *command)
+void mqtt_worker_queue_all(struct mqtt_worker *w, struct dun_buf *commands)
 {
-    struct dun_buf bytes = {0};
-    session_entry_write(&bytes, command);
-    mp_write_bytes(&w->commands, dun_buf_view(&bytes));
-    dun_buf_deinit(&bytes);
+    if (commands->len == 0) return;
+    mp_write_bytes(&w->commands, dun_buf_view(commands));
+    dun_buf_deinit(commands);
     session_wake(w->session);
 }
 
@@ -44,14 +43,15 @@ void mqtt_worker_flush(struct mqtt_worker *w, bool retry)
     }
 }
 
-void mqtt_worker_replied(struct session *s, uint32_t tag, const struct node_reply *r)
+struct dun_buf mqtt_worker_replied(struct mqtt_worker *w, uint32_t tag, dun_err e)
 {
-    struct mqtt_worker *w = s->state;
+    struct dun_buf done = w->batches[tag].commands;
     w->batches[tag].in_flight = false;
     /* A cluster that is not upgraded has no sessions. After other errors, the timer tries again. */
-    if (r->err != DUN_OK && r->err != DUN_E_VERSION) return;
-    dun_buf_deinit(&w->batches[tag].commands);
-    if (w->commands.len != 0) session_wake(s);
+    if (e != DUN_OK && e != DUN_E_VERSION) return (struct dun_buf){0};
+    w->batches[tag].commands = (struct dun_buf){0};
+    if (w->commands.len != 0) session_wake(w->session);
+    return done;
 }
 
 bool mqtt_worker_is_idle(const struct session *s)
@@ -60,4 +60,16 @@ bool mqtt_worker_is_idle(const struct session *s)
     for (uint32_t i = 0; i < MQTT_BATCHES_MAX; i++)
         if (w->batches[i].commands.len != 0) return false;
     return w->commands.len == 0;
+}
+
+bool mqtt_worker_listens(struct mqtt_worker *w)
+{
+    static const struct sub_options options = {.recoverable = true, .positioned = true};
+    char text[DUN_CHANNEL_MAX];
+    if (w->cursor == NULL && !w->missed) {
+        struct dun_slice channel = session_channel(mqtt_root(w), w->id, text);
+        w->cursor = sub_create(w->session, channel, hub_ns(w->session->hub, channel), &options);
+        if (w->cursor != NULL) sub_start(w->cursor, &(struct sub_resume){.skips_values = true});
+    }
+    return w->cursor != NULL && !sub_is_placing(w->cursor) && !w->missed;
 }

@@ -17,7 +17,9 @@ struct mqtt_worker {
     struct dun_buf notices;        /* of struct store_msg *, each with a reference */
     struct dun_map conns;          /* those that have logged in and not ended, by id */
     struct dun_map unacknowledged; /* deliveries; see deliver.c */
-    struct dun_buf commands;       /* not submitted yet; each is msgpack bytes */
+    struct dun_list unsaved;       /* positions; see position.h */
+    uint32_t prompt_saves;         /* in this second */
+    struct dun_buf commands;       /* not submitted yet; each run of them is msgpack bytes */
     size_t commands_at;
     struct mqtt_batch {
         struct dun_buf commands; /* empty: the slot is free */
@@ -40,14 +42,18 @@ static inline struct dun_slice mqtt_root(const struct mqtt_worker *w)
     return dun_slice(w->root, w->root_len);
 }
 
+/* Returns true if the cursor for notices is placed. Otherwise the connections that have logged in are woken
+ * once it is. */
+bool mqtt_worker_listens(struct mqtt_worker *w);
 /* Submits @commands for @s, which is a connection or the worker's own session. */
 dun_err mqtt_submit_commands(struct session *s, uint32_t tag,
                              struct dun_slice commands) DUN_MUST_USE;
-/* Queues a command of the worker itself; see (1). */
-void mqtt_worker_queue(struct mqtt_worker *w, const struct session_entry *command);
+/* Queues commands of the worker itself, which stay in one operation, and frees the buffer; see (1). */
+void mqtt_worker_queue_all(struct mqtt_worker *w, struct dun_buf *commands);
 /* Submits what is queued, as far as there is room. With @retry, it also repeats what has failed. */
 void mqtt_worker_flush(struct mqtt_worker *w, bool retry);
-void mqtt_worker_replied(struct session *s, uint32_t tag, const struct node_reply *r);
+/* Takes the result of the batch @tag. Returns its commands if they are done, and the caller frees them. */
+struct dun_buf mqtt_worker_replied(struct mqtt_worker *w, uint32_t tag, dun_err e);
 bool mqtt_worker_is_idle(const struct session *s);
 
 #endif
