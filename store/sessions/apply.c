@@ -228,7 +228,7 @@ void sessions_apply(const struct store *s, struct store_group *g, const struct s
                               .fence = &op->publish.options.fence,
                               .root = dun_slice(channel.data, pattern_root_len(channel)),
                               .clock_ms = g->clock_ms,
-                              .epoch = g->epoch,
+                              .epoch = g->epoch_floor, /* g->epoch also rises with a DROP */
                               .head = tree_head(g),
                               .publishes = publishes};
     for (struct session_entry e; out->err == DUN_OK && session_entry_read(&in, &e);)

@@ -43,7 +43,7 @@ struct session_state {
     struct session_record *record;
     struct session_sub **subs;
     struct dun_u16_set unreleased; /* the packet identifiers of publishes with QoS 2 */
-    uint64_t epoch;                /* the group's, when its last connection began */
+    uint64_t epoch;                /* the tree's, when its last connection began */
     uint64_t sent_to;              /* its client may have got the messages up to this offset */
     uint64_t left_ms;              /* the group's clock, when its last connection ended */
     uint64_t due_ms;
