@@ -278,24 +278,20 @@ static void warn_memory_limit(const struct app *a, const struct config *c)
 
 static void log_listening(const struct app *a, uint64_t boot)
 {
-    static const char *const fields[][2] = {{"mqtt", "mqtt.listen"},
-                                            {"mqtt_tls", "mqtt.tls_listen"},
-                                            {"mqtt_proxy", "mqtt.proxy_protocol"}};
+    static const char *const keys[] = {"mqtt.listen", "mqtt.tls_listen", "mqtt.proxy_protocol"};
     const struct config *c = &a->config;
-    struct dun_buf mqtt = {0};
-    for (size_t i = 0; i < DUN_COUNT(fields); i++) {
-        const char *addr = loop_listener_addr(a->loop, fields[i][1]);
-        if (addr != NULL) dun_buf_printf(&mqtt, " %s=%s", fields[i][0], addr);
+    for (size_t i = 0; i < DUN_COUNT(keys); i++) {
+        const char *addr = loop_listener_addr(a->loop, keys[i]);
+        if (addr != NULL)
+            dun_log(&a->log, DUN_LOG_INFO, "mqtt_listener key=%s address=%s", keys[i], addr);
     }
-    dun_buf_byte(&mqtt, '\0');
     dun_log(&a->log, DUN_LOG_INFO,
             "listening name=%s client=%s gossip=%s replication=%s admin=%s boot=%llu version=%s "
-            "commit=%s workers=%u%s",
+            "commit=%s workers=%u",
             c->name, loop_client_addr(a->loop), link_addr(a->link, NODE_GOSSIP),
             link_addr(a->link, NODE_REPLICATION), loop_admin_addr(a->loop),
             (unsigned long long)boot, DUN_VERSION, DUN_GIT_COMMIT,
-            resources_workers(c, a->available), (const char *)mqtt.data);
-    dun_buf_deinit(&mqtt);
+            resources_workers(c, a->available));
 }
 
 static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)

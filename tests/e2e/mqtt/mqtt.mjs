@@ -8,7 +8,7 @@ import { story } from '../lib/peers.mjs';
 const [n1, n2, n3] = (await startMqtt()).peers;
 
 story('a peer logs where it listens for MQTT', async () => {
-  assert.match(await n1.logged(/ listening /), new RegExp(` mqtt=127.0.0.1:${n1.ports.mqtt}\\b`));
+  assert.match(await n1.logged(/ mqtt_listener key=mqtt.listen /), new RegExp(` address=127.0.0.1:${n1.ports.mqtt}\\b`));
 });
 
 conforms('a device is seen from another peer until its will', 'MQTT-3.1.2-8', 'MQTT-3.1.2-8', async ({ t, connect }) => {

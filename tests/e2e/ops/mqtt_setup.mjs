@@ -17,7 +17,9 @@ story('the log names the bound ports, and each TLS port agrees only on its own p
   const any = '127.0.0.1:0';
   const config = { client: { insecure: true }, mqtt: { listen: 'none', tls_listen: any, proxy_protocol: any } };
   const [peer] = (await startMqtt({ peers: 1, config, tls: makeCertificate(scratchDir()) })).peers;
-  const [, port] = / workers=\d+ mqtt_tls=127\.0\.0\.1:(\d+) mqtt_proxy=\S+:[1-9]\d*$/.exec(await peer.logged(/ listening /));
+  const [, port] = / address=127\.0\.0\.1:(\d+)$/.exec(await peer.logged(/ mqtt_listener key=mqtt.tls_listen /));
+  await peer.logged(/ mqtt_listener key=mqtt.proxy_protocol address=\S+:[1-9]\d*$/);
+  assert.deepEqual(peer.log.filter((line) => line.includes(' key=mqtt.listen ')), []);
   async function agreed(at, ALPNProtocols) {
     const socket = tls.connect({ port: Number(at), host: '127.0.0.1', ALPNProtocols });
     await once(socket, 'secureConnect');
