@@ -44,7 +44,7 @@ static bool log_in(struct mqtt_conn *c, const struct mqtt_connect *p)
                     store_fixed_hash(dun_blob_text(c->client))) |
                    1;
     memcpy(halves, c->who.id, sizeof halves);
-    dun_map_insert(&w->conns, &c->node, (halves[0] ^ halves[1]) | 1);
+    dun_map_insert(&w->conns, &c->node, (halves[0] ^ halves[1]) | 1ULL << 63);
     counter_set(&s->hub->counters, COUNTER_MQTT_CLIENTS, w->conns.count);
     session_settle(s);
     return true;
