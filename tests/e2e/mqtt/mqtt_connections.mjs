@@ -1,7 +1,7 @@
 // The life of an MQTT connection with a clean session: CONNECT, keep alive, takeover, DISCONNECT and wills.
 import assert from 'node:assert/strict';
 import { encode, startMqtt } from '../lib/mqtt.mjs';
-import { bytes, conforms, endsWith, field, rawPacket, textsUntilNow } from '../lib/mqtt_statements.mjs';
+import { bytes, conforms, endsWith, field, rawPacket, sized, textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { sleep } from '../lib/wait.mjs';
 
 const [n1, n2, n3] = (await startMqtt()).peers;
@@ -185,6 +185,29 @@ conforms('DISCONNECT with another reason than 0 keeps the will', null, 'MQTT-3.1
     await (await connect(n1, { will: { topic: t, payload: `${reasonCode}` } })).disconnect({ reasonCode });
     assert.equal((await watcher.take('publish')).text, `${reasonCode}`);
   }
+});
+
+conforms('a session that ends with its connection cannot get an expiry at DISCONNECT', null, 'MQTT-4.13.1-1', async ({ t, connect }) => {
+  const watcher = await watch(connect, t);
+  const client = await connect(n1, { will: { topic: t, payload: 'will' } });
+  client.send(rawPacket(0xe0, 0, sized(0x11, [0, 0, 0, 60])));
+  await endsWith(client, 0x82);
+  assert.equal((await watcher.take('publish')).text, 'will');
+});
+
+conforms('a client that has left in good order and returns at once loses no message, and causes no will',
+  'MQTT-3.14.4-3', 'MQTT-3.14.4-3', async ({ t, connect, open }) => {
+  const watcher = await watch(connect, t);
+  const texts = Array.from({ length: 60 }, (_, i) => `${i}`);
+  let client;
+  for (const [i, payload] of texts.entries()) {
+    const next = await open([n1, n1, n2][i % 3]);
+    await client?.disconnect();
+    client = next;
+    await client.connect({ clientId: t, will: { topic: t, payload: 'will' } });
+    await client.publish(t, payload, { qos: 0 });
+  }
+  assert.deepEqual(await textsUntilNow(watcher, client, t), texts);
 });
 
 conforms('a will has its properties', null, 'MQTT-3.1.3-10', async ({ t, connect }) => {
