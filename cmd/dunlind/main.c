@@ -243,7 +243,8 @@ static bool has_no_secrets(const struct config *c)
 {
     return !c->insecure && c->token_keys.count == 0 && c->jwks_url == NULL && c->api_key == NULL &&
            c->api_keys.count == 0 && !c->anonymous_without_token &&
-           c->backend.urls[BACKEND_CONNECT] == NULL && mqtt_users_count(c->mqtt.users.table) == 0;
+           c->backend.urls[BACKEND_CONNECT] == NULL && mqtt_users_count(c->mqtt.users.table) == 0 &&
+           c->mqtt.client_ca == NULL;
 }
 
 static void warn_about_access(const struct app *a, const struct config *c)

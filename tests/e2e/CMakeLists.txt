@@ -217,6 +217,7 @@ dun_e2e_test(secrets 200 GATE asan)
 dun_e2e_test(token_tool 100 FULL asan)
 dun_e2e_test(config_values 200 FULL asan)
 dun_e2e_test(mqtt_setup 200 FULL asan)
+dun_e2e_test(mqtt_certificates 200 FULL asan tsan)
 if(DUN_KAFKA) # some of the manual's examples need it
   dun_e2e_test(schema 300 LOAD 4)
 endif()

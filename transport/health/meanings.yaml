@@ -21,7 +21,7 @@
 - code: certificate_expired
   meaning: >-
     A [certificate that is needed](../../transport/tls/README.md#expiry-of-certificates) in `client.tls.cert` or
-    `api.client_ca` has expired, or is not valid yet.
+    a `client_ca` has expired, or is not valid yet.
 - code: voter_missing
   meaning: >-
     A voter is [out of contact](../run/troubleshooting.md#missing-voters), or has not finished copying the history.

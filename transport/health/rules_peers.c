@@ -301,7 +301,9 @@ static void judge_certificate(const struct peer_facts *p, struct findings *all)
     if (!unusable && !dun_slice_is(state, "expiring")) return;
     struct dun_slice problem = field_string(p->certificate, "problem");
     const char *effect = dun_slice_is(setting, "api.client_ca") ? ", so API callers are refused"
-                                                                : ", so clients refuse to connect";
+                         : dun_slice_is(setting, "mqtt.client_ca")
+                             ? ", so MQTT clients with certificates are refused"
+                             : ", so clients refuse to connect";
     struct finding *found =
         facts_note(all, unusable ? FINDING_CERTIFICATE_EXPIRED : FINDING_CERTIFICATE_EXPIRING, p,
                    "at %.*s, %.*s%s", TEXT(p->name), TEXT(problem), unusable ? effect : "");

@@ -119,6 +119,9 @@ struct hub_ops {
     bool (*stalled)(struct session *s, uint32_t ms);
     /* Whether the client of @s has sent input that the worker has yet to read. May be NULL. */
     bool (*input_waits)(struct session *s);
+    /* Appends the name in the verified certificate of an MQTT client, or nothing if it has no name.
+     * Returns false if there is no such certificate, or if it was taken before. May be NULL. */
+    bool (*take_certificate)(struct session *s, struct dun_buf *name);
     /* From now on, the socket of @s takes no output while it has @bytes unsent. 0 lifts that
      * limit. May be NULL. */
     void (*limit_unsent)(struct session *s, uint32_t bytes);

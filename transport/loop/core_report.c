@@ -133,7 +133,7 @@ static void fill_certificate(struct core_report *r, const struct tls_stats *t, s
                                          [TLS_VALID] = "valid"};
     _Static_assert(sizeof out->problem == sizeof t->worst.text, "the text is copied whole");
     out->state = states[t->worst.validity];
-    out->setting = t->worst_is_client_ca ? "api.client_ca" : "client.tls.cert";
+    out->setting = t->worst_key;
     memcpy(out->problem, t->worst.text, sizeof out->problem);
     if (strcmp(r->certificate_logged, out->problem) == 0) return;
     memcpy(r->certificate_logged, out->problem, sizeof out->problem);
@@ -143,6 +143,19 @@ static void fill_certificate(struct core_report *r, const struct tls_stats *t, s
             out->problem,
             t->worst.validity == TLS_NOT_YET_VALID ? "check this host's clock, and" : "renew",
             out->setting);
+}
+
+static void log_refused_certificates(struct core_report *r, const struct tls_refusals *refused,
+                                     uint64_t now)
+{
+    enum { AGAIN_MS = 1000 }; /* each line names only the last certificate */
+    if (refused->count == r->mqtt_refused || !dun_log_due(&r->mqtt_log, now, AGAIN_MS)) return;
+    dun_log(r->l->config.log, DUN_LOG_WARN,
+            "mqtt_certificate_refused name=%s count=%llu subject=\"%s\" why=\"%s\" remedy=\"give "
+            "the client a valid certificate, or add its authority to mqtt.client_ca\"",
+            r->nc->name, (unsigned long long)(refused->count - r->mqtt_refused), refused->subject,
+            refused->why);
+    r->mqtt_refused = refused->count;
 }
 
 /* Counts, and now and then a line about those that failed. */
@@ -157,6 +170,7 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
                             .expires_s = t.expires_s,
                             .handed_over = t.handed_over};
     fill_certificate(r, &t, out);
+    log_refused_certificates(r, &t.refused, now);
     if (t.failed == r->tls_failed || !dun_log_due(&r->tls_log, now, SECRETS_AGAIN_MS)) return;
     dun_log(r->l->config.log, DUN_LOG_INFO,
             "tls_refused name=%s count=%llu last=\"%s\" remedy=\"if clients complain: they need "

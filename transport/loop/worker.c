@@ -515,6 +515,7 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     ops.log = lc->log;
     ops.stalled = conns_stalled;
     ops.input_waits = conns_input_waits;
+    ops.take_certificate = conns_take_certificate;
     ops.limit_unsent = conns_limit_unsent;
     hub_init(&w->hub, &lc->session, l->store, &ops, (uint8_t)index, loop_random());
     w->hub.first_window = FLOW_FIRST_WINDOW;

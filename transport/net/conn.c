@@ -441,6 +441,12 @@ bool conns_input_waits(struct session *s)
     return dun_list_linked(&c->waiting) || ((c->events & UV_READABLE) != 0 && poll(&p, 1, 0) > 0);
 }
 
+bool conns_take_certificate(struct session *s, struct dun_buf *name)
+{
+    struct stream *stream = &DUN_CONTAINER(s, struct conn, session)->stream;
+    return stream->ops->take_certificate != NULL && stream->ops->take_certificate(stream, name);
+}
+
 void conns_limit_unsent(struct session *s, uint32_t bytes)
 {
     (void)setsockopt(conns_socket(s), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);

@@ -77,8 +77,9 @@ void conns_give_share(struct session *s); /* its end does so too */
 int conns_socket(struct session *s);
 /* stalled() of struct hub_ops. */
 bool conns_stalled(struct session *s, uint32_t ms);
-bool conns_input_waits(struct session *s);                  /* see hub_ops.input_waits */
-void conns_limit_unsent(struct session *s, uint32_t bytes); /* see hub_ops.limit_unsent */
+bool conns_input_waits(struct session *s);                            /* see hub_ops.input_waits */
+void conns_limit_unsent(struct session *s, uint32_t bytes);           /* see hub_ops.limit_unsent */
+bool conns_take_certificate(struct session *s, struct dun_buf *name); /* see hub_ops */
 /* Ends @s but not its connection, which goes on with a duplicate of the socket. */
 void conns_release(struct session *s);
 /* Lets idle streams give memory back. Call it once a second. */

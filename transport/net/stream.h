@@ -12,6 +12,8 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct dun_buf;
+
 struct stream {
     const struct stream_ops *ops;
     void *carrier; /* the listener's; what the ops share */
@@ -41,11 +43,12 @@ struct stream_ops {
     /* It was idle for a while: gives memory back, and may change its ops. NULL: it has none. */
     void (*rest)(struct stream *s);
     void (*close)(struct stream *s);
+    bool (*take_certificate)(struct stream *s, struct dun_buf *name); /* as in struct hub_ops */
 };
 
 extern const struct stream_ops stream_tcp;
 extern const struct stream_ops stream_tls;      /* its carrier is a struct tls_server */
-extern const struct stream_ops stream_tls_mqtt; /* the same, but ALPN agrees on MQTT */
+extern const struct stream_ops stream_tls_mqtt; /* the same, with ALPN and authorities for MQTT */
 extern const struct stream_ops stream_ktls;     /* what an idle stream_tls may become */
 
 struct tls_keys;

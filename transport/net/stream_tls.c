@@ -6,6 +6,7 @@
 #include "transport/net/stream.h"
 
 #include "transport/tls/tls_keys.h"
+#include "transport/tls/tls_name.h"
 #include "transport/tls/tls_server.h"
 
 #include <openssl/err.h>
@@ -20,6 +21,11 @@ enum { RECORD_MAX = 16 * 1024 };
 static SSL *ssl_of(const struct stream *s)
 {
     return s->state;
+}
+
+static bool is_mqtt(const struct stream *s)
+{
+    return s->ops == &stream_tls_mqtt;
 }
 
 /* ---- the handshake ---- */
@@ -51,10 +57,7 @@ static dun_err fail(struct stream *s)
 /* DUN_OK: it is complete. */
 static dun_err begin(struct stream *s)
 {
-    if (s->state == NULL) {
-        s->state = tls_server_accept(s->carrier, s->fd);
-        if (s->ops == &stream_tls_mqtt) tls_server_expect_mqtt(ssl_of(s));
-    }
+    if (s->state == NULL) s->state = tls_server_accept(s->carrier, s->fd, is_mqtt(s));
     int e = SSL_do_handshake(ssl_of(s));
     if (e == 1) {
         s->begun = true;
@@ -79,7 +82,8 @@ static bool free_buffers(struct stream *s)
            SSL_free_buffers(ssl_of(s)) == 1; /* it fails if output waits */
 }
 
-/* A reload must be able to verify a client's certificate again. */
+/* A reload must be able to verify an API caller's certificate again. An MQTT client's certificate is
+ * needed until its login. */
 static bool may_leave(const struct stream *s)
 {
     return !s->holds && !s->certified && tls_keys_known(ssl_of(s));
@@ -95,6 +99,14 @@ static void leave_openssl(struct stream *s)
     OPENSSL_cleanse(&keys, sizeof keys);
 }
 
+static bool tls_take_certificate(struct stream *s, struct dun_buf *name)
+{
+    if (!s->certified) return false;
+    tls_certificate_name(SSL_get0_peer_certificate(ssl_of(s)), name);
+    s->certified = false;
+    return true;
+}
+
 /* ---- input ---- */
 
 static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
@@ -106,7 +118,7 @@ static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
         dun_err begun = begin(s);
         if (begun != DUN_OK) return begun;
     }
-    if (s->certified) s->certified = tls_server_still_certified(ssl_of(s));
+    if (s->certified && !is_mqtt(s)) s->certified = tls_server_still_certified(ssl_of(s));
     while (all < max && (e = SSL_read_ex(ssl_of(s), to + all, max - all, &n)) == 1)
         all += n;
     *len = all;
@@ -194,4 +206,5 @@ const struct stream_ops stream_tls_mqtt = {.read = tls_read,
                                            .shut = tls_shut,
                                            .congested = tls_congested,
                                            .rest = tls_rest,
-                                           .close = tls_close};
+                                           .close = tls_close,
+                                           .take_certificate = tls_take_certificate};

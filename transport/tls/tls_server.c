@@ -27,6 +27,9 @@ struct pairs {
     SSL_CTX *at[TLS_PAIRS_MAX];
     struct tls_chain *chains[TLS_PAIRS_MAX], *client_ca; /* client_ca may be NULL */
     uint8_t authorities[SHA256_DIGEST_LENGTH];           /* a digest of client_ca; zeros: none */
+    /* MQTT has its own contexts only if it has authorities. Otherwise these are all NULL. */
+    SSL_CTX *mqtt_at[TLS_PAIRS_MAX];
+    struct tls_chain *mqtt_ca;
 };
 
 struct tls_server {
@@ -37,14 +40,34 @@ struct tls_server {
     bool uses_kernel;
     struct tls_policy policy;
     atomic_ullong handshakes, resumed, failed, handed_over;
-    pthread_mutex_t why_lock;
+    pthread_mutex_t why_lock; /* of why and refused */
     char why[TLS_WHY_MAX];
+    struct tls_refusals refused;
 };
 
 static struct tls_server *server_of(const SSL *ssl)
 {
     const struct pairs *p = SSL_get_app_data(ssl);
     return p->server;
+}
+
+static int mqtt_slot; /* of a connection's ex_data, which is not NULL on a listener for MQTT */
+static pthread_once_t mqtt_slot_once = PTHREAD_ONCE_INIT;
+
+static void create_mqtt_slot(void)
+{
+    mqtt_slot = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
+    DUN_ASSERT(mqtt_slot > 0);
+}
+
+static bool is_mqtt(const SSL *ssl)
+{
+    return SSL_get_ex_data(ssl, mqtt_slot) != NULL;
+}
+
+static SSL_CTX *context_at(const struct pairs *p, uint32_t index, bool mqtt)
+{
+    return mqtt && p->mqtt_at[index] != NULL ? p->mqtt_at[index] : p->at[index];
 }
 
 /* ---- tickets ---- */
@@ -169,9 +192,11 @@ static void pairs_unref(struct pairs *p)
     if (p == NULL || atomic_fetch_sub(&p->refs, 1) != 1) return;
     for (uint32_t i = 0; i < p->count; i++) {
         SSL_CTX_free(p->at[i]);
+        SSL_CTX_free(p->mqtt_at[i]);
         tls_chain_destroy(p->chains[i]);
     }
     tls_chain_destroy(p->client_ca);
+    tls_chain_destroy(p->mqtt_ca);
     dun_free(p);
 }
 
@@ -184,33 +209,17 @@ static int on_name(SSL *ssl, int *alert, void *arg)
     for (uint32_t i = 0; name != NULL && p->count > 1 && i < p->count; i++) {
         X509 *cert = SSL_CTX_get0_certificate(p->at[i]);
         if (X509_check_host(cert, name, 0, 0, NULL) != 1) continue;
-        SSL_set_SSL_CTX(ssl, p->at[i]);
+        SSL_set_SSL_CTX(ssl, context_at(p, i, is_mqtt(ssl)));
         break;
     }
     return SSL_TLSEXT_ERR_OK;
-}
-
-static int mqtt_slot; /* of a connection's ex_data, which is not NULL on a listener for MQTT */
-static pthread_once_t mqtt_slot_once = PTHREAD_ONCE_INIT;
-
-static void create_mqtt_slot(void)
-{
-    mqtt_slot = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
-    DUN_ASSERT(mqtt_slot > 0);
-}
-
-void tls_server_expect_mqtt(SSL *ssl)
-{
-    int ok = SSL_set_ex_data(ssl, mqtt_slot, &mqtt_slot);
-    DUN_ASSERT(ok == 1);
 }
 
 /* Browsers offer HTTP/2 first. A client that offers nothing else is refused (RFC 7301, 3.2). */
 static int on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_len,
                         const unsigned char *in, unsigned int in_len, void *arg)
 {
-    const char *ours =
-        SSL_get_ex_data(ssl, mqtt_slot) != NULL ? "\x04mqtt" : "\x08http/1.1\x08http/1.0";
+    const char *ours = is_mqtt(ssl) ? "\x04mqtt" : "\x08http/1.1\x08http/1.0";
     unsigned char *chosen;
     (void)arg;
     int e = SSL_select_next_proto(&chosen, out_len, (const unsigned char *)ours,
@@ -310,9 +319,23 @@ static int go_on_anyway(int valid, X509_STORE_CTX *store)
     return 1;
 }
 
-/* A ticket remembers that its client was certified. So it is bound to the authorities of that time.
- */
-static bool bind_tickets(SSL_CTX *ctx, struct pairs *p)
+/* An MQTT client with a wrong certificate must not go on as an anonymous one. */
+static int note_refusal(int valid, X509_STORE_CTX *store)
+{
+    if (valid) return 1;
+    struct tls_server *t =
+        server_of(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    pthread_mutex_lock(&t->why_lock);
+    t->refused.count++;
+    t->refused.why = X509_verify_cert_error_string(X509_STORE_CTX_get_error(store));
+    tls_certificate_subject(X509_STORE_CTX_get0_cert(store), t->refused.subject);
+    pthread_mutex_unlock(&t->why_lock);
+    return 0;
+}
+
+/* A ticket remembers that its client was certified. So it is bound to the authorities of that time,
+ * and to the kind of listener. OpenSSL answers any other ticket with a full handshake. */
+static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, bool mqtt)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
     uint8_t sum[SHA256_DIGEST_LENGTH] = {0}, one[SHA256_DIGEST_LENGTH] = {0};
@@ -323,21 +346,24 @@ static bool bind_tickets(SSL_CTX *ctx, struct pairs *p)
             sum[k] ^= one[k];
     }
     sk_X509_pop_free(all, X509_free);
-    memcpy(p->authorities, sum, sizeof sum);
-    return ok && SSL_CTX_set_session_id_context(ctx, sum, sizeof sum) == 1;
+    if (!mqtt) memcpy(p->authorities, sum, sizeof sum);
+    /* The lengths differ, so the listeners share no ticket even if they have the same authorities. */
+    return ok && SSL_CTX_set_session_id_context(ctx, sum, mqtt ? sizeof sum - 1 : sizeof sum) == 1;
 }
 
-static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file, char *why,
+static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file, bool mqtt, char *why,
                              size_t why_size)
 {
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
     SSL_CTX_set_client_CA_list(ctx, names);
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, go_on_anyway);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, mqtt ? note_refusal : go_on_anyway);
     /* What the file names is trusted, also if it is not a root; its own issuer is not. */
     X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
-    if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p))
+    if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p, mqtt))
         return DUN_OK;
-    describe(why, why_size, file, "of api.client_ca has no certificate in PEM that can be read");
+    describe(why, why_size, file,
+             mqtt ? "of mqtt.client_ca has no certificate in PEM that can be read"
+                  : "of api.client_ca has no certificate in PEM that can be read");
     return DUN_E_CONFIG;
 }
 
@@ -423,8 +449,24 @@ static struct tls_chain *chain_of(SSL_CTX *ctx, const char *path)
     return tls_chain_of_server(path, SSL_CTX_get0_certificate(ctx), others);
 }
 
+/* Copies the certificate and the key of p->at[@index], because their files may have changed since. */
+static dun_err add_mqtt_context(struct pairs *p, uint32_t index, const char *ca, char *why,
+                                size_t why_size)
+{
+    SSL_CTX *from = p->at[index], *ctx = context(p);
+    STACK_OF(X509) *issuers = NULL;
+    p->mqtt_at[index] = ctx;
+    SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+    SSL_CTX_get0_chain_certs(from, &issuers);
+    int ok = SSL_CTX_use_cert_and_key(ctx, SSL_CTX_get0_certificate(from),
+                                      SSL_CTX_get0_privatekey(from), issuers, 1);
+    if (ok == 1) return use_client_ca(ctx, p, ca, true, why, why_size);
+    describe(why, why_size, "client.tls.cert", "cannot be used for MQTT");
+    return DUN_E_CONFIG;
+}
+
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        const char *client_ca, bool waits, char *why, size_t why_size)
+                        struct tls_authorities ca, bool waits, char *why, size_t why_size)
 {
     DUN_ASSERT(count >= 1 && count <= TLS_PAIRS_MAX);
     struct pairs *p = dun_calloc(1, sizeof *p);
@@ -433,10 +475,11 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
     for (uint32_t i = 0; i < count; i++) {
         p->at[p->count++] = context(p);
         /* Without authorities, each handshake would search an empty store for issuers. */
-        if (client_ca == NULL) SSL_CTX_set_mode(p->at[i], SSL_MODE_NO_AUTO_CHAIN);
+        if (ca.api == NULL) SSL_CTX_set_mode(p->at[i], SSL_MODE_NO_AUTO_CHAIN);
         dun_err e = use_files(p->at[i], &pairs[i], why, why_size);
-        if (e == DUN_OK && client_ca != NULL)
-            e = use_client_ca(p->at[i], p, client_ca, why, why_size);
+        if (e == DUN_OK && ca.api != NULL)
+            e = use_client_ca(p->at[i], p, ca.api, false, why, why_size);
+        if (e == DUN_OK && ca.mqtt != NULL) e = add_mqtt_context(p, i, ca.mqtt, why, why_size);
         if (e == DUN_OK) {
             p->chains[i] = chain_of(p->at[i], pairs[i].cert);
             e = check_dates(t, p->chains[i], waits, why, why_size);
@@ -446,7 +489,8 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
             return e;
         }
     }
-    if (client_ca != NULL) p->client_ca = tls_chain_of_authorities(client_ca);
+    if (ca.api != NULL) p->client_ca = tls_chain_of_authorities(ca.api);
+    if (ca.mqtt != NULL) p->mqtt_ca = tls_chain_of_authorities(ca.mqtt);
     pthread_rwlock_wrlock(&t->lock);
     struct pairs *old = t->pairs;
     t->pairs = p;
@@ -466,16 +510,22 @@ struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, stru
 
 /* ---- connections ---- */
 
-SSL *tls_server_accept(struct tls_server *t, int fd)
+SSL *tls_server_accept(struct tls_server *t, int fd, bool mqtt)
 {
     pthread_rwlock_rdlock(&t->lock);
     struct pairs *p = t->pairs;
     atomic_fetch_add(&p->refs, 1);
     pthread_rwlock_unlock(&t->lock);
-    SSL *ssl = SSL_new(p->at[0]);
+    SSL *ssl = SSL_new(context_at(p, 0, mqtt));
     DUN_ASSERT(ssl != NULL);
     int ok = SSL_set_fd(ssl, fd);
     DUN_ASSERT(ok == 1);
+    if (mqtt) {
+        ok = SSL_set_ex_data(ssl, mqtt_slot, &mqtt_slot);
+        DUN_ASSERT(ok == 1);
+        /* The authorities of the API mean nothing here. */
+        if (p->mqtt_at[0] == NULL) SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
+    }
     SSL_set_app_data(ssl, p);
     SSL_set_accept_state(ssl);
     tls_keys_follow(ssl, t->policy);
@@ -532,9 +582,12 @@ void tls_server_end(SSL *ssl)
 bool tls_server_certified(const SSL *ssl)
 {
     const X509 *cert = SSL_get0_peer_certificate(ssl);
+    const struct pairs *p = SSL_get_app_data(ssl);
+    if (cert == NULL || SSL_get_verify_result(ssl) != X509_V_OK) return false;
+    /* Without contexts of its own, a listener for MQTT also resumes the tickets of API callers. */
+    if (is_mqtt(ssl)) return p->mqtt_at[0] != NULL;
     /* It may have expired since the ticket was made. */
-    return cert != NULL && SSL_get_verify_result(ssl) == X509_V_OK &&
-           X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
+    return X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
 }
 
 static bool is_signed_for(const SSL *ssl, const struct pairs *p)
@@ -584,16 +637,25 @@ void tls_server_failed(const SSL *ssl)
     pthread_mutex_unlock(&t->why_lock);
 }
 
+static void judge_authorities(const struct tls_chain *ca, const char *key, struct tls_moment at,
+                              struct tls_stats *out)
+{
+    if (ca == NULL) return;
+    struct tls_judgement j = tls_chain_judge(ca, at);
+    if (j.validity >= out->worst.validity) return;
+    out->worst = j;
+    out->worst_key = key;
+}
+
 static void judge_files(const struct pairs *p, struct tls_stats *out)
 {
     const struct tls_moment at = {(int64_t)dun_clock_wall_s(), TLS_EXPIRING_S};
     int64_t end_s = worst_chain(p, (struct tls_moment){at.now_s, 0}).end_s;
     out->expires_s = end_s > 0 ? (uint64_t)end_s : 1; /* 0 would mean that there is no TLS */
     out->worst = worst_chain(p, at);
-    if (p->client_ca == NULL) return;
-    struct tls_judgement j = tls_chain_judge(p->client_ca, at);
-    out->worst_is_client_ca = j.validity < out->worst.validity;
-    if (out->worst_is_client_ca) out->worst = j;
+    out->worst_key = "client.tls.cert";
+    judge_authorities(p->client_ca, "api.client_ca", at, out);
+    judge_authorities(p->mqtt_ca, "mqtt.client_ca", at, out);
 }
 
 void tls_server_stats(struct tls_server *t, struct tls_stats *out)
@@ -607,6 +669,7 @@ void tls_server_stats(struct tls_server *t, struct tls_stats *out)
     pthread_rwlock_unlock(&t->lock);
     pthread_mutex_lock(&t->why_lock);
     memcpy(out->why, t->why, sizeof t->why);
+    out->refused = t->refused;
     pthread_mutex_unlock(&t->why_lock);
 }
 

@@ -33,17 +33,24 @@ struct tls_pair {
     const char *key_pem; /* the key itself, or NULL; with it, @key only names it in errors */
 };
 
+/* Files of authorities, whose certificates clients may show. Each may be NULL. */
+struct tls_authorities {
+    const char *api;  /* on the client port, where a wrong certificate counts as none */
+    const char *mqtt; /* on the listeners for MQTT, where a wrong one fails the handshake */
+};
+
 struct tls_server;
 
 struct tls_server *tls_server_create(void);
 void tls_server_destroy(struct tls_server *t); /* NULL is fine; no connection is left */
 
 /* Clients get the first pair whose certificate has the name that they ask for, else the first of
- * all. @client_ca: a file of authorities, whose certificates clients may show; NULL: none.
+ * all.
  * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired chain would replace valid
  * ones, or with @waits if a chain is not valid yet; @why names the file and what is wrong. */
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        const char *client_ca, bool waits, char *why, size_t why_size) DUN_MUST_USE;
+                        struct tls_authorities ca, bool waits, char *why,
+                        size_t why_size) DUN_MUST_USE;
 
 /* Judges the chain of the pair with this @index, as it was loaded last. */
 struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, struct tls_moment at);
@@ -67,14 +74,13 @@ bool tls_server_uses_kernel(const struct tls_server *t);
  * @ssl. *@records: how many the key has sealed so far. Errors: as tls_kernel_hand_over(). */
 dun_err tls_server_hand_over(SSL *ssl, uint64_t *records) DUN_MUST_USE;
 
-/* A connection on @fd, which stays the caller's. It has not begun. */
-SSL *tls_server_accept(struct tls_server *t, int fd);
-/* Before the handshake: ALPN is to agree on MQTT, and not on HTTP. */
-void tls_server_expect_mqtt(SSL *ssl);
+/* A connection on @fd, which stays the caller's. It has not begun. With @mqtt, ALPN agrees on MQTT
+ * and not on HTTP, and the authorities are those for MQTT. */
+SSL *tls_server_accept(struct tls_server *t, int fd, bool mqtt);
 void tls_server_end(SSL *ssl);
-/* Has the client shown a valid certificate of client_ca? After the handshake. */
+/* Has the client shown a valid certificate of its listener's authorities? After the handshake. */
 bool tls_server_certified(const SSL *ssl);
-/* For a client that was certified: is it still, with the client_ca that was loaded last? */
+/* For an API caller that was certified: is it still, with the authorities that were loaded last? */
 bool tls_server_still_certified(SSL *ssl);
 /* The handshake of @ssl is complete, or has failed, for the reason in OpenSSL's queue of errors.
  * For the figures. */
@@ -86,8 +92,14 @@ struct tls_stats {
     uint64_t expires_s;                   /* when the first chain ends, in seconds since 1970 */
     uint64_t handed_over;                 /* to the kernel */
     char why[TLS_WHY_MAX];                /* of the last failure; "": there was none */
-    struct tls_judgement worst;           /* of the chains and client_ca */
-    bool worst_is_client_ca;
+    struct tls_judgement worst;           /* of the chains and the authorities */
+    const char *worst_key;                /* the key of the configuration that names its file */
+    struct tls_refusals {
+        uint64_t
+            count; /* of MQTT clients' certificates that did not verify; `failed` includes them */
+        char subject[TLS_SUBJECT_MAX]; /* of the last one */
+        const char *why;               /* a static text */
+    } refused;
 };
 void tls_server_stats(struct tls_server *t, struct tls_stats *out);
 

@@ -114,6 +114,7 @@ struct config_mqtt {
     uint64_t session_expiry_max_ms;
     struct config_users users;
     char *users_file, *password_file; /* NULL = none */
+    char *client_ca;                  /* a file; NULL = none */
 };
 
 struct config {

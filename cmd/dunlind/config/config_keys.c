@@ -153,6 +153,8 @@ static const struct key keys[] = {
     {"mqtt.listen", ADDRESS, AT(mqtt.listen), 0, 0, CONFIG_NONE, KEY_MQTT, ":1883"},
     {"mqtt.tls_listen", ADDRESS, AT(mqtt.tls_listen), 0, 0, NULL, KEY_MQTT, NULL},
     {"mqtt.proxy_protocol", ADDRESS, AT(mqtt.proxied), 0, 0, NULL, KEY_MQTT, NULL},
+    {"mqtt.client_ca", TEXT, AT(mqtt.client_ca), 1, 4095, NULL, KEY_MQTT | KEY_LIVE | KEY_PATH,
+     NULL},
     {"mqtt.users", USERS, AT(mqtt.users), 0, 0, NULL, KEY_MQTT | KEY_LIVE | KEY_SECRET, NULL},
     {"mqtt.users_file", TEXT, AT(mqtt.users_file), 1, 4095, NULL, KEY_MQTT | KEY_LIVE | KEY_PATH,
      NULL},

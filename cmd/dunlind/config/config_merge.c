@@ -156,7 +156,8 @@ static bool admits_no_client(const struct config *c)
 {
     return !c->insecure && c->token_keys.count == 0 && c->jwks_url == NULL &&
            c->jwks_file == NULL && !c->anonymous_without_token &&
-           c->backend.urls[BACKEND_CONNECT] == NULL && mqtt_users_count(c->mqtt.users.table) == 0;
+           c->backend.urls[BACKEND_CONNECT] == NULL && mqtt_users_count(c->mqtt.users.table) == 0 &&
+           c->mqtt.client_ca == NULL;
 }
 
 void config_merge_check(const struct config *used, const struct config *next, struct config *merged)

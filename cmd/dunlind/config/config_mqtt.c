@@ -78,6 +78,11 @@ void config_finish_mqtt(struct config *c)
         config_fault(c, config_source_of(c, "mqtt.tls_listen"),
                      "mqtt.tls_listen: there is no certificate; set client.tls.cert and "
                      "client.tls.key");
+    if (c->mqtt.client_ca != NULL && c->mqtt.tls_listen == NULL &&
+        !config_source_of(c, "mqtt.tls_listen")->refused)
+        config_fault(c, config_source_of(c, "mqtt.client_ca"),
+                     "mqtt.client_ca: clients can show a certificate only with TLS; set "
+                     "mqtt.tls_listen, which also turns on TLS for mqtt.proxy_protocol");
 }
 
 struct mqtt_options config_mqtt(const struct config *c)

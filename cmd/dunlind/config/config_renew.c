@@ -14,14 +14,14 @@
 
 enum { PEM_FILE_MAX = 1 << 20 };
 
-_Static_assert(CONFIG_LIST_MAX + HUB_SCOPED_KEYS_MAX + 2 * TLS_PAIRS_MAX + 6 <= RENEW_FILES_MAX,
-               "public keys, API keys, pairs, and the six keys that name one file");
+_Static_assert(CONFIG_LIST_MAX + HUB_SCOPED_KEYS_MAX + 2 * TLS_PAIRS_MAX + 7 <= RENEW_FILES_MAX,
+               "public keys, API keys, pairs, and the seven keys that name one file");
 
 static const char pem_begin[] = "-----BEGIN ";
 
 static enum renew_kind kind_of(const struct key *k)
 {
-    if ((k->flags & KEY_TLS) != 0 || strcmp(k->name, "api.client_ca") == 0) return RENEW_TLS;
+    if ((k->flags & KEY_TLS) != 0 || strstr(k->name, ".client_ca") != NULL) return RENEW_TLS;
     if ((k->flags & KEY_CLUSTER) != 0) return RENEW_CLUSTER;
     return dun_slice_starts(dun_slice_str(k->name), "token.") ? RENEW_TOKEN : RENEW_API;
 }
@@ -42,7 +42,8 @@ void config_renew_list(const struct config *c, struct renew_files *out)
         const struct config_map *map = value;
         const struct config_list *list = value;
         /* Only a reload builds the table of users, which several sources add to. */
-        if ((k->flags & KEY_LIVE) == 0 || (k->flags & KEY_MQTT) != 0) continue;
+        if ((k->flags & KEY_LIVE) == 0 || ((k->flags & KEY_MQTT) != 0 && kind_of(k) != RENEW_TLS))
+            continue;
         for (uint32_t i = 0; k->kind == MAP && i < map->count; i++)
             add_file(out, k, map->at[i].file);
         if ((k->flags & (KEY_FILE | KEY_PATH)) == 0) continue;

@@ -22,7 +22,8 @@ dun_err tls_load(const struct config *c, struct tls_server *t, bool waits, char 
         pairs[i] = (struct tls_pair){
             c->tls_certs.at[i], c->tls_key_pem != NULL ? "client.tls.key_pem" : c->tls_keys.at[i],
             c->tls_key_pem};
-    return tls_server_load(t, pairs, c->tls_certs.count, c->api_client_ca, waits, why, why_size);
+    const struct tls_authorities ca = {.api = c->api_client_ca, .mqtt = c->mqtt.client_ca};
+    return tls_server_load(t, pairs, c->tls_certs.count, ca, waits, why, why_size);
 }
 
 static struct tls_moment now(void)
@@ -41,14 +42,14 @@ static bool warn_dates(struct config *c, const char *key, const struct tls_judge
 }
 
 /* Each of these authorities may have callers of its own. */
-static void check_client_ca(struct config *c)
+static void check_client_ca(struct config *c, const char *key, const char *path)
 {
-    struct tls_chain *all = tls_chain_of_authorities(c->api_client_ca);
+    struct tls_chain *all = tls_chain_of_authorities(path);
     struct tls_judgement j;
     uint32_t warnings = 0;
     for (uint32_t i = 0; warnings < WARNINGS_MAX && tls_chain_judge_authority(all, i, now(), &j);
          i++)
-        warnings += warn_dates(c, "api.client_ca", &j, "renew it, or remove it if nobody needs it");
+        warnings += warn_dates(c, key, &j, "renew it, or remove it if nobody needs it");
     tls_chain_destroy(all);
 }
 
@@ -89,8 +90,11 @@ void tls_check(struct config *c)
     struct tls_server *t = tls_server_create();
     if (tls_load(c, t, false, why, sizeof why) == DUN_OK)
         check_chains(c, t);
+    else if (strstr(why, " of mqtt.client_ca ") != NULL)
+        config_fault(c, config_source_of(c, "mqtt.client_ca"), "%s", why);
     else
         config_fault(c, cert, "client.tls: %s", why);
     tls_server_destroy(t);
-    if (c->api_client_ca != NULL) check_client_ca(c);
+    if (c->api_client_ca != NULL) check_client_ca(c, "api.client_ca", c->api_client_ca);
+    if (c->mqtt.client_ca != NULL) check_client_ca(c, "mqtt.client_ca", c->mqtt.client_ca);
 }

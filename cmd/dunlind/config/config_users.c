@@ -37,19 +37,12 @@ static bool has_name(const struct dun_map_node *node, const void *name)
     return dun_slice_is(*(const struct dun_slice *)name, ((const struct user_draft *)node)->name);
 }
 
-static bool is_user_name(struct dun_slice name)
-{
-    for (size_t i = 0; i < name.len; i++)
-        if (name.data[i] < ' ' || name.data[i] == 0x7f) return false;
-    return name.len != 0 && name.len <= CONFIG_USER_NAME_MAX && utf8_valid(name);
-}
-
 /* Creates the draft if need be. Returns NULL after it has added a fault. */
 static struct user_draft *draft_of(struct config *c, struct dun_slice name,
                                    const struct config_source *at)
 {
     struct config_users *users = &c->mqtt.users;
-    if (!is_user_name(name)) {
+    if (!mqtt_users_is_name(name)) {
         config_fault(c, at,
                      CONFIG_USERS_KEY
                      ": this is no user name; write 1 to %d bytes of UTF-8 without "
@@ -287,7 +280,7 @@ static void resolve_password(struct config *c, struct user_draft *u,
                              config_password_reader read_password)
 {
     char key[CONFIG_USER_NAME_MAX + CONFIG_VARIABLE_MAX];
-    if (u->password_at.from.len == 0)
+    if (u->password_at.from.len == 0 && c->mqtt.client_ca == NULL)
         config_fault(c, &u->named,
                      CONFIG_USERS_KEY ".%s: has no password; write password, password_file or "
                                       "password_hash, or add the user to mqtt.password_file",
@@ -316,8 +309,8 @@ void config_users_build(struct config *c, const struct hub_namespace *ns,
     for (struct user_draft *u = users->first; u != NULL && !config_is_full(c); u = u->next) {
         resolve_password(c, u, read_password);
         write_acl(c, ns, u, &acl);
-        bool added =
-            mqtt_users_add(table, dun_slice_str(u->name), &u->password, dun_buf_view(&acl));
+        const struct password_hash *password = u->password_at.from.len != 0 ? &u->password : NULL;
+        bool added = mqtt_users_add(table, dun_slice_str(u->name), password, dun_buf_view(&acl));
         DUN_ASSERT(added);
     }
     dun_buf_deinit(&acl);

@@ -6,10 +6,11 @@
 #define DUN_CMD_DUNLIND_CONFIG_USERS_H
 
 #include "cmd/dunlind/config/config.h"
+#include "transport/protocol/mqtt/users.h"
 
 #define CONFIG_USERS_KEY "mqtt.users"
 
-enum { CONFIG_USER_NAME_MAX = 255 /* bytes */ };
+enum { CONFIG_USER_NAME_MAX = MQTT_USER_NAME_MAX };
 
 /* Notes the entry of a YAML map for @name. Returns false after it has added a fault. */
 bool config_users_declare(struct config *c, const char *name, struct config_source at);

@@ -384,6 +384,11 @@
   meaning: >-
     An additional address for MQTT through trusted load balancers that use the [PROXY
     protocol](../../deploy/README.md#the-proxy-protocol). If `mqtt.tls_listen` is set, it accepts only TLS.
+- key: mqtt.client_ca
+  meaning: >-
+    A PEM file of the authorities that sign the certificates of MQTT clients. It needs `mqtt.tls_listen`, and also applies
+    to `mqtt.proxy_protocol`. A certificate's common name, or else its first DNS name, is the user, who needs no password
+    in `mqtt.users`. A certificate that does not verify fails the handshake. A client without one logs in as usual.
 - key: mqtt.users
   meaning: >-
     A map from user names to their logins. Each user has one of `password`, `password_file` and `password_hash`. A hash

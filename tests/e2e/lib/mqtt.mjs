@@ -70,8 +70,9 @@ export class MqttClient {
   #fault;
 
   /** Opens a connection, and sends nothing yet. With @acks, the client acknowledges the messages that it gets.
-   *  With @onMessage, they go to that function instead of the inbox. */
-  constructor(peer, { version = 5, over = 'tcp', acks = true, onMessage } = {}) {
+   *  With @onMessage, they go to that function instead of the inbox. @socketOptions are for connect() of
+   *  node:net or node:tls. */
+  constructor(peer, { version = 5, over = 'tcp', acks = true, onMessage, socketOptions } = {}) {
     Object.assign(this, { peer, version, over, acks, onMessage });
     const parser = mqttPacket.parser({ protocolVersion: version });
     parser.on('packet', (packet) => this.#receive(packet));
@@ -81,7 +82,7 @@ export class MqttClient {
       this.socket.on('message', (bytes, binary) => (binary ? parser.parse(bytes) : this.#fail(new Error('a text frame'))));
     } else {
       const port = over === 'tls' ? peer.ports.mqtts : peer.ports.mqtt;
-      this.socket = (over === 'tls' ? tls : net).connect({ host: '127.0.0.1', port }).setNoDelay(true);
+      this.socket = (over === 'tls' ? tls : net).connect({ host: '127.0.0.1', port, ...socketOptions }).setNoDelay(true);
       this.socket.on('data', (bytes) => parser.parse(bytes));
     }
     this.opened = new Promise((resolve, reject) => {

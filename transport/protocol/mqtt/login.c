@@ -87,6 +87,7 @@ static void act_on(struct mqtt_conn *c, const struct mqtt_connect *p, enum login
         refuse(c, p, MQTT_NOT_AUTHORIZED, "the token names no user");
         return;
     case LOGIN_BACKEND_REFUSED:
+        DUN_ASSERT(verdict != NULL);
         /* The codes from 4000 to 4499 tell a client of the Centrifuge protocol to come back. */
         if (verdict->temporary || (verdict->kind == VERDICT_DISCONNECT && verdict->code / 500 == 8))
             put_off(c, "the backend has not decided");
@@ -134,30 +135,69 @@ static enum login_result decide(struct mqtt_conn *c, const struct mqtt_connect *
     return r == LOGIN_TOKEN_INVALID && has_backend ? LOGIN_WAIT : r;
 }
 
-bool mqtt_login(struct mqtt_conn *c, const struct mqtt_connect *p)
+/* @listed: the ACL is from mqtt.users, so it may have placeholders. */
+static void take_grant(struct mqtt_conn *c, const struct login_grant *grant, bool listed)
 {
-    struct session *s = c->session;
+    struct dun_buf expanded = {0};
+    struct dun_slice acl = grant->claims.acl;
+    identity_grant(&c->who, grant);
+    if (listed && acl.len != 0) {
+        acl_expand(acl, grant->claims.sub, dun_blob_text(c->client), &expanded);
+        acl = dun_buf_view(&expanded);
+    }
+    dun_blob_set(&c->acl, acl);
+    dun_buf_deinit(&expanded);
+}
+
+static bool log_in_by_password(struct mqtt_conn *c, const struct mqtt_connect *p)
+{
     struct jwt_claims listed = {0};
     struct login_grant grant;
     struct login_request q = {.verdict = c->work != NULL ? c->work->verdict : NULL};
-    if (s->extra->asking != NULL) return false;
-    enum login_result r = login_check_peer(s->hub);
+    enum login_result r = login_check_peer(c->session->hub);
     enum mqtt_user_verdict verdict =
         r == LOGIN_GRANTED ? check_password(c, p, &listed) : MQTT_USER_UNKNOWN;
     if (verdict == MQTT_USER_GRANTED) q.known = &listed;
     if (verdict == MQTT_USER_WRONG_PASSWORD) r = LOGIN_TOKEN_INVALID;
     if (r == LOGIN_GRANTED) r = decide(c, p, q, &grant);
-    if (r != LOGIN_GRANTED) {
+    if (r == LOGIN_GRANTED)
+        take_grant(c, &grant, q.known != NULL);
+    else
         act_on(c, p, r, q.verdict);
+    return r == LOGIN_GRANTED;
+}
+
+/* This never waits for the backend, so the certificate is needed only once. */
+static bool log_in_by_certificate(struct mqtt_conn *c, const struct mqtt_connect *p,
+                                  struct dun_slice name)
+{
+    struct hub *h = c->session->hub;
+    if (!mqtt_users_is_name(name)) {
+        refuse(c, p, MQTT_NOT_AUTHORIZED,
+               "the certificate has no common name or DNS name that can be a user name");
         return false;
     }
-    identity_grant(&c->who, &grant);
-    struct dun_buf acl = {0};
-    if (q.known != NULL && listed.acl.len != 0) {
-        acl_expand(listed.acl, p->user, dun_blob_text(c->client), &acl);
-        grant.claims.acl = dun_buf_view(&acl);
-    }
-    dun_blob_set(&c->acl, grant.claims.acl);
-    dun_buf_deinit(&acl);
-    return true;
+    struct jwt_claims claims = {.sub = name, .acl = mqtt_users_acl(h->options->mqtt.users, name)};
+    struct login_grant grant;
+    enum login_result r = login_check_peer(h);
+    if (r == LOGIN_GRANTED)
+        r = login_decide(c->session, &(struct login_request){.known = &claims}, &grant);
+    if (r == LOGIN_GRANTED)
+        take_grant(c, &grant, true);
+    else
+        act_on(c, p, r, NULL);
+    return r == LOGIN_GRANTED;
+}
+
+bool mqtt_login(struct mqtt_conn *c, const struct mqtt_connect *p)
+{
+    struct session *s = c->session;
+    const struct hub_ops *ops = &s->hub->ops;
+    struct dun_buf name = {0};
+    if (s->extra->asking != NULL) return false;
+    bool certified = ops->take_certificate != NULL && ops->take_certificate(s, &name);
+    bool granted =
+        certified ? log_in_by_certificate(c, p, dun_buf_view(&name)) : log_in_by_password(c, p);
+    dun_buf_deinit(&name);
+    return granted;
 }

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "transport/codec/utf8.h"
 
 #include <sodium.h>
 #include <stdatomic.h>
@@ -10,6 +11,7 @@
 struct user {
     struct dun_map_node node;
     struct password_hash password;
+    bool has_password;
     size_t name_len, acl_len;
     uint8_t text[]; /* the name, and then the ACL */
 };
@@ -18,6 +20,13 @@ struct mqtt_users {
     atomic_uint refs;
     struct dun_map by_name;
 };
+
+bool mqtt_users_is_name(struct dun_slice name)
+{
+    for (size_t i = 0; i < name.len; i++)
+        if (name.data[i] < ' ' || name.data[i] == 0x7f) return false;
+    return name.len != 0 && name.len <= MQTT_USER_NAME_MAX && utf8_valid(name);
+}
 
 /* The key need not be secret, because only the operator chooses the names in a table. */
 uint64_t mqtt_users_hash(struct dun_slice name)
@@ -64,7 +73,8 @@ bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
 {
     if (name.len == 0 || find_user(users, name) != NULL) return false;
     struct user *u = dun_malloc(sizeof *u + name.len + acl.len);
-    *u = (struct user){.password = *password, .name_len = name.len, .acl_len = acl.len};
+    *u = (struct user){.has_password = password != NULL, .name_len = name.len, .acl_len = acl.len};
+    if (password != NULL) u->password = *password;
     memcpy(u->text, name.data, name.len);
     if (acl.len != 0) memcpy(u->text + name.len, acl.data, acl.len);
     dun_map_insert(&users->by_name, &u->node, mqtt_users_hash(name));
@@ -107,6 +117,7 @@ bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b)
     DUN_MAP_EACH (u, &a->by_name, struct user, node) {
         const struct user *other = find_user(b, name_of(u));
         if (other == NULL || !dun_slice_eq(acl_of(u), acl_of(other)) ||
+            u->has_password != other->has_password ||
             memcmp(&u->password, &other->password, sizeof u->password) != 0)
             return false;
     }
@@ -118,7 +129,14 @@ enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct d
 {
     const struct user *u = find_user(users, name);
     if (u == NULL) return MQTT_USER_UNKNOWN;
-    if (!password_hash_matches(&u->password, password)) return MQTT_USER_WRONG_PASSWORD;
+    if (!u->has_password || !password_hash_matches(&u->password, password))
+        return MQTT_USER_WRONG_PASSWORD;
     *acl = acl_of(u);
     return MQTT_USER_GRANTED;
+}
+
+struct dun_slice mqtt_users_acl(const struct mqtt_users *users, struct dun_slice name)
+{
+    const struct user *u = find_user(users, name);
+    return u == NULL ? dun_slice("", 0) : acl_of(u);
 }

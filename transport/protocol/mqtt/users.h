@@ -6,11 +6,17 @@
 #include "base/slice.h"
 #include "transport/codec/password_hash.h"
 
+enum { MQTT_USER_NAME_MAX = 255 /* bytes */ };
+
+/* Whether @name is 1 to MQTT_USER_NAME_MAX bytes of UTF-8 without control characters. */
+bool mqtt_users_is_name(struct dun_slice name);
+
 /* Except in mqtt_users_add(), NULL is a table without users. */
 struct mqtt_users;
 
 struct mqtt_users *mqtt_users_create(void); /* with one reference */
-/* Copies its arguments. Returns false if @name is empty, or is in the table already. */
+/* Copies its arguments. Returns false if @name is empty, or is in the table already. A user whose
+ * @password is NULL can log in only with a certificate. */
 bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
                     const struct password_hash *password, struct dun_slice acl);
 const struct mqtt_users *mqtt_users_ref(const struct mqtt_users *users);
@@ -26,5 +32,7 @@ enum mqtt_user_verdict { MQTT_USER_UNKNOWN, MQTT_USER_WRONG_PASSWORD, MQTT_USER_
  * @users, has full channel names, and may have the placeholders {user} and {client}. */
 enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,
                                         struct dun_slice password, struct dun_slice *acl);
+/* The ACL as above, for a user who needs no password. It is empty if the user is not listed. */
+struct dun_slice mqtt_users_acl(const struct mqtt_users *users, struct dun_slice name);
 
 #endif

@@ -52,8 +52,8 @@ static int load_certificate(void **state)
     EVP_PKEY_free(key);
     server = tls_server_create();
     tls_server_set_keys(server, (const uint8_t[][TLS_TICKET_KEY_BYTES]){{1}}, 1);
-    dun_err e = tls_server_load(server, &(struct tls_pair){path, path, NULL}, 1, NULL, false, why,
-                                sizeof why);
+    dun_err e = tls_server_load(server, &(struct tls_pair){path, path, NULL}, 1,
+                                (struct tls_authorities){0}, false, why, sizeof why);
     unlink(path);
     randombytes_buf_deterministic(text, sizeof text, (uint8_t[randombytes_SEEDBYTES]){0});
     return e;
