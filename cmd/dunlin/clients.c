@@ -140,24 +140,19 @@ int dunlin_presence(int argc, char **argv)
 
 /* ---- connections ---- */
 
-/* The server names only as many as fit into its reply. */
-static void add_channel_names(struct table *t, struct dun_slice state)
+static bool has_mqtt_client(struct dun_slice result)
 {
-    struct dun_buf names = {0};
-    struct json_iter it = field_items(state, "channels");
-    double more = field_number(state, "num_channels");
-    for (struct json_member m; json_next_item(&it, &m) && m.type == JSON_STRING; more--) {
-        if (names.len > 0) dun_buf_byte(&names, ',');
-        dun_buf_add(&names, m.value.data + 1, m.value.len - 2);
-    }
-    if (more > 0) dun_buf_printf(&names, " and %.0f more", more);
-    table_add(t, dun_buf_view(&names));
-    dun_buf_deinit(&names);
+    struct json_iter it = field_members(result, "connections");
+    for (struct json_member m; json_next_member(&it, &m);)
+        if (field(field(m.value, "state"), "client_id").len != 0) return true;
+    return false;
 }
 
 static void format_connections(struct dun_slice result, struct dun_buf *out)
 {
-    struct table t = table_begin("CLIENT USER PEER ADDRESS CHANNELS");
+    bool has_ids = has_mqtt_client(result);
+    struct table t = table_begin(has_ids ? "CLIENT USER PEER ADDRESS CLIENT_ID CHANNELS"
+                                         : "CLIENT USER PEER ADDRESS CHANNELS");
     struct json_iter it = field_members(result, "connections");
     for (struct json_member m; json_next_member(&it, &m);) {
         struct dun_slice state = field(m.value, "state");
@@ -165,7 +160,8 @@ static void format_connections(struct dun_slice result, struct dun_buf *out)
         table_add(&t, field_text(m.value, "user"));
         table_add(&t, field_text(state, "node"));
         table_add(&t, field_text(state, "address"));
-        add_channel_names(&t, state);
+        if (has_ids) table_add(&t, field_text(state, "client_id"));
+        table_add_names(&t, field_items(state, "channels"), field_number(state, "num_channels"));
     }
     table_end(&t, out);
 }

@@ -14,6 +14,7 @@ int dunlin_channels(int argc, char **argv);
 int dunlin_presence(int argc, char **argv);
 int dunlin_connections(int argc, char **argv);
 int dunlin_disconnect(int argc, char **argv);
+int dunlin_sessions(int argc, char **argv);
 int dunlin_drain(int argc, char **argv);
 int dunlin_rebalance(int argc, char **argv);
 int dunlin_top(int argc, char **argv);

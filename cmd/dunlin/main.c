@@ -15,6 +15,7 @@ int main(int argc, char **argv)
         {"presence", "list the clients in a channel", dunlin_presence},
         {"connections", "list the connected clients", dunlin_connections},
         {"disconnect", "end the connections of a user, or one client", dunlin_disconnect},
+        {"sessions", "list or remove the sessions of MQTT clients", dunlin_sessions},
         {"top", "watch the cluster's health and load", dunlin_top},
         {"status", "show every voter, and which are missing", dunlin_status},
         {"doctor", "look for what is wrong around a peer", dunlin_doctor},

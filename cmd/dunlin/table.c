@@ -84,6 +84,18 @@ struct table table_begin(const char *heads)
     return t;
 }
 
+void table_add_names(struct table *t, struct json_iter names, double total)
+{
+    struct dun_buf text = {0};
+    for (struct json_member m; json_next_item(&names, &m) && m.type == JSON_STRING; total--) {
+        if (text.len > 0) dun_buf_byte(&text, ',');
+        dun_buf_add(&text, m.value.data + 1, m.value.len - 2);
+    }
+    if (total > 0) dun_buf_printf(&text, " and %.0f more", total);
+    table_add(t, dun_buf_view(&text));
+    dun_buf_deinit(&text);
+}
+
 void table_end(struct table *t, struct dun_buf *out)
 {
     const char *cell = (const char *)t->cells.data;

@@ -31,6 +31,8 @@ struct table {
 struct table table_begin(const char *heads);
 void table_add(struct table *t, struct dun_slice json); /* empty: a dash */
 void table_addf(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Adds the strings of @names as one cell. A server names only as many of the @total as fit into its reply. */
+void table_add_names(struct table *t, struct json_iter names, double total);
 /* Appends the lines to @out, and frees the table. */
 void table_end(struct table *t, struct dun_buf *out);
 

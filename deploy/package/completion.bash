@@ -49,7 +49,7 @@ _dunlin() {
     if [[ $COMP_CWORD -eq 2 && $current != -* ]]; then
         [[ $previous != store ]] || words='backup restore accept reset check list salvage remove'
         [[ $previous != voters ]] || words='list set add remove replace cancel forget'
-        [[ $previous != values ]] || words='list remove'
+        [[ $previous != values && $previous != sessions ]] || words='list remove'
         [[ $previous != dev ]] || words='kill start restart'
         [[ $previous != cluster ]] || words=upgrade
         [[ $previous != completion ]] || words='bash zsh fish'

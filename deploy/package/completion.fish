@@ -31,7 +31,7 @@ function __dunlin_complete
             printf '%s\n' kill start restart
         case voters
             printf '%s\n' list set add remove replace cancel forget
-        case values
+        case values sessions
             printf '%s\n' list remove
         case cluster
             echo upgrade

@@ -32,7 +32,7 @@ _dunlin() {
     if ((CURRENT == 3)) && [[ $PREFIX != -* ]]; then
         [[ $words[2] != dev ]] || compadd kill start restart
         [[ $words[2] != voters ]] || compadd list set add remove replace cancel forget
-        [[ $words[2] != values ]] || compadd list remove
+        [[ $words[2] != values && $words[2] != sessions ]] || compadd list remove
         [[ $words[2] != cluster ]] || compadd upgrade
         [[ $words[2] != completion ]] || compadd bash zsh fish
         [[ $words[2] != store ]] || compadd backup restore accept reset check list salvage remove

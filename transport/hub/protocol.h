@@ -110,6 +110,8 @@ struct protocol {
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no
      * identity, so presence does not list them. */
     void (*identify)(const struct session *s, char id[HUB_CLIENT_ID_MAX], struct hub_client *out);
+    /* Returns the name that the client has given itself, as UTF-8. NULL: its clients have none. */
+    struct dun_slice (*device)(const struct session *s);
 
     /* ---- commands of the server API (presence/control.h) ----
      * A protocol with identify() must have the first three. A result of false refuses the command. */

@@ -140,6 +140,7 @@ static bool list_client(const struct session *s, uint32_t names_max, struct list
     struct json_obj state = json_obj_begin(&b);
     json_obj_str(&state, "address", dun_ip_print(&s->ip, address));
     json_obj_str(&state, "node", s->hub->options->name);
+    if (s->proto->device != NULL) json_obj_text(&state, "client_id", s->proto->device(s));
     json_obj_u64_always(&state, "num_channels", s->sub_count);
     struct json_arr channels = json_obj_array(&state, "channels");
     for (const struct sub *sub = sub_first(s); sub != NULL && b.len < NAMES_MAX && names_max > 0;

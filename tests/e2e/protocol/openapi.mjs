@@ -3,15 +3,16 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
-import { pick } from '../lib/env.mjs';
+import { atEdge, pick } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
-import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
+import { startMqtt } from '../lib/mqtt.mjs';
+import { run, scratchDir, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 
 const KEY = 'the key of the API';
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 const backend = await startBackend(({ body }) => ({ result: { data: body.method } }));
-const { peers: [peer] } = await startCluster({ peers: 1, extra: ['--set', `api.key=${KEY}`, '--set', `backend.rpc_url=${backend.url}`] });
+const { peers: [peer] } = await startMqtt({ peers: 1, dev: true, config: {}, extra: ['--set', `api.key=${KEY}`, '--set', `backend.rpc_url=${backend.url}`] });
 const url = `${peer.url}/api/openapi.json`;
 
 story('it has every method, each with an example that works', async () => {
@@ -21,7 +22,7 @@ story('it has every method, each with an example that works', async () => {
   for (const { path, operationId, requestBody } of operations) {
     const body = JSON.stringify(requestBody.content['application/json'].example);
     const res = await request(peer.url + path, { method: 'POST', body, headers: { 'X-API-Key': KEY } });
-    assert.equal(res.json().error?.code, operationId === 'voters_forget' ? 107 : undefined, operationId);
+    assert.equal(res.json().error?.code, { voters_forget: 107, sessions: atEdge ? 108 : undefined }[operationId], operationId);
   }
 });
 

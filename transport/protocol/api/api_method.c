@@ -16,6 +16,7 @@
 #include "transport/presence/control.h"
 #include "transport/protocol/api/api_call.h"
 #include "transport/protocol/api/api_drain.h"
+#include "transport/protocol/api/api_sessions.h"
 #include "transport/protocol/api/api_values.h"
 #include "transport/protocol/api/api_voters.h"
 #include "transport/protocol/convert.h"
@@ -465,6 +466,8 @@ static const struct method {
     {"move_clients", api_move_clients, ALWAYS},
     {"values", api_values, READS},
     {"values_remove", api_values_remove, WRITES},
+    {"sessions", api_sessions, READS},
+    {"sessions_remove", api_sessions_remove, WRITES},
 };
 
 static const struct method *find(struct dun_slice name)

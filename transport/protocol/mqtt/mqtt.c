@@ -264,6 +264,11 @@ static void identify(const struct session *s, char id[HUB_CLIENT_ID_MAX], struct
     identity_tell(&mqtt_conn(s)->who, id, out);
 }
 
+static struct dun_slice device(const struct session *s)
+{
+    return dun_blob_text(mqtt_conn(s)->client);
+}
+
 static void disconnect(struct session *s, uint16_t code, struct dun_slice reason)
 {
     (void)code, (void)reason;
@@ -324,6 +329,7 @@ static void begin(struct session *s, bool over_ws)
                                              .begin_message = mqtt_begin_message,
                                              .passed = mqtt_passed,
                                              .identify = identify,
+                                             .device = device,
                                              .disconnect = disconnect,
                                              .refresh = refresh,
                                              .unsubscribe = mqtt_sub_unsubscribe};

@@ -1,0 +1,171 @@
+/* cmd/dunlin/sessions.c: lists the sessions of MQTT clients page by page, or removes one. */
+#include "cmd/dunlin/commands.h"
+
+#include "base/assert.h"
+#include "cmd/dunlin/server_api.h"
+#include "cmd/dunlin/table.h"
+#include "transport/codec/json_obj.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { PAGE_MAX = 1000 };
+
+struct sessions_tool {
+    struct args_server server;
+    const char *user, *client;
+    uint64_t count, count_max;
+};
+
+static void print_and_clear(struct dun_buf *text)
+{
+    if (text->len != 0) (void)fwrite(text->data, 1, text->len, stdout); /* main() checks stdout */
+    dun_buf_deinit(text);
+}
+
+static void print_json(struct dun_slice object)
+{
+    struct dun_buf line = {0};
+    table_safe_text(&line, object);
+    dun_buf_byte(&line, '\n');
+    print_and_clear(&line);
+}
+
+static struct json_obj begin_request(const struct sessions_tool *t, struct dun_buf *b)
+{
+    b->len = 0;
+    struct json_obj o = json_obj_begin(b);
+    if (t->user != NULL) json_obj_str(&o, "user", t->user);
+    if (t->client != NULL) json_obj_str(&o, "client_id", t->client);
+    return o;
+}
+
+/* ---- list ---- */
+
+/* Adds the seconds in the member @name, rounded down to their two largest units. */
+static void add_duration(struct table *t, struct dun_slice session, const char *name)
+{
+    enum { MINUTE = 60, HOUR = 60 * MINUTE, DAY = 24 * HOUR };
+    uint64_t s = field_u64(session, name);
+    if (field(session, name).len == 0)
+        table_add(t, dun_slice("", 0));
+    else if (s >= DAY)
+        table_addf(t, "%" PRIu64 "d%" PRIu64 "h", s / DAY, s % DAY / HOUR);
+    else if (s >= HOUR)
+        table_addf(t, "%" PRIu64 "h%" PRIu64 "m", s / HOUR, s % HOUR / MINUTE);
+    else if (s >= MINUTE)
+        table_addf(t, "%" PRIu64 "m%" PRIu64 "s", s / MINUTE, s % MINUTE);
+    else
+        table_addf(t, "%" PRIu64 "s", s);
+}
+
+static void add_session(struct table *t, struct dun_slice session)
+{
+    table_add(t, field_text(session, "user"));
+    table_add(t, field_text(session, "client_id"));
+    table_add(t, field_text(session, "node"));
+    add_duration(t, session, "offline_s");
+    add_duration(t, session, "expiry_s");
+    table_addf(t, "%s", field_is_true(session, "will") ? "yes" : "no");
+    table_add_names(t, field_items(session, "filters"), field_number(session, "num_filters"));
+}
+
+static int list_sessions(struct sessions_tool *t)
+{
+    struct dun_buf body = {0}, result = {0}, text = {0};
+    struct table table = table_begin("USER CLIENT_ID PEER OFFLINE EXPIRY WILL FILTERS");
+    struct dun_slice cursor = {0};
+    int status;
+    do {
+        uint64_t left = t->count_max - t->count;
+        struct json_obj o = begin_request(t, &body);
+        json_obj_u64(&o, "limit", left < PAGE_MAX ? left : PAGE_MAX);
+        json_obj_raw(&o, "cursor", cursor);
+        json_obj_end(&o);
+        struct server_api_call call = {
+            .command = "sessions", .method = "sessions", .body = dun_buf_view(&body)};
+        status = server_api_call(&t->server, &call, &result);
+        if (status != EXIT_FINE) break;
+        struct json_iter it = field_items(dun_buf_view(&result), "sessions");
+        for (struct json_member m; json_next_item(&it, &m); t->count++) {
+            if (t->server.json)
+                print_json(m.value);
+            else
+                add_session(&table, m.value);
+        }
+        cursor = field(dun_buf_view(&result), "cursor");
+    } while (cursor.len != 0 && t->count < t->count_max && !ferror(stdout));
+    table_end(&table, &text);
+    if (t->server.json || (status != EXIT_FINE && t->count == 0)) text.len = 0;
+    print_and_clear(&text);
+    dun_buf_deinit(&body);
+    dun_buf_deinit(&result);
+    return status;
+}
+
+/* ---- remove ---- */
+
+static int remove_session(const struct sessions_tool *t)
+{
+    struct dun_buf body = {0}, result = {0};
+    struct json_obj o = begin_request(t, &body);
+    json_obj_end(&o);
+    struct server_api_call call = {.command = "sessions",
+                                   .method = "sessions_remove",
+                                   .body = dun_buf_view(&body),
+                                   .changes = true};
+    int status = server_api_call(&t->server, &call, &result);
+    if (status == EXIT_FINE) {
+        if (t->server.json)
+            print_json(dun_buf_view(&result));
+        else if (field_is_true(dun_buf_view(&result), "removed"))
+            (void)puts("removed the session");
+        else if (t->user != NULL)
+            (void)puts("this user has no session with this client id");
+        else
+            (void)puts("no anonymous client has this id; for a user's session, add --user");
+    }
+    dun_buf_deinit(&body);
+    dun_buf_deinit(&result);
+    return status;
+}
+
+int dunlin_sessions(int argc, char **argv)
+{
+    struct sessions_tool t = {.server = ARGS_SERVER_DEFAULT};
+    const struct args_opt opts[] = {
+        ARGS_SERVER_OPTS(t.server),
+        ARGS_API_KEY_OPT(t.server),
+        ARGS_UNUSED_TOKEN_OPT,
+        {"user", OPT_TEXT, "USER", "the user; '' selects anonymous clients", &t.user, 0, 0},
+        {"client", OPT_TEXT, "ID", "the MQTT client id", &t.client, 0, 0},
+        {"count", OPT_NUMBER, "N", "list at most N sessions", &t.count_max, 1, UINT64_MAX / 2}};
+    const struct args args = {
+        .usage = "sessions list|remove [OPTION]...",
+        .summary = "Lists the sessions of MQTT clients, or removes one.\n"
+                   "list needs a voter as its server. With --json it prints one object a line.\n"
+                   "remove needs --client, and --user unless the client is anonymous. It closes\n"
+                   "the session's connection, publishes its will, and drops its subscriptions.",
+        .more = "EXPIRY is for how long a session may be OFFLINE. A clean session has none; for\n"
+                "its filters, see dunlin connections. A removal is safe to repeat.\n\n"
+                "  dunlin sessions list --user sensors\n"
+                "  dunlin sessions remove --user sensors --client kitchen",
+        .opts = opts,
+        .opt_count = DUN_COUNT(opts),
+        .words_min = 1,
+        .words_max = 1};
+    struct args_parsed p;
+    int status = EXIT_USAGE;
+    if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    bool removes = strcmp(p.words[0], "remove") == 0;
+    if (!removes && strcmp(p.words[0], "list") != 0)
+        return args_fail(EXIT_USAGE, "sessions: \"%s\" is neither list nor remove", p.words[0]);
+    if (removes && (t.client == NULL || t.count_max != 0))
+        return args_fail(EXIT_USAGE, "sessions: remove needs --client, and takes no --count");
+    bool is_anonymous = t.user != NULL && t.user[0] == '\0';
+    if ((!is_anonymous && !server_api_check("sessions", "--user", t.user, UINT16_MAX)) ||
+        !server_api_check("sessions", "--client", t.client, UINT16_MAX))
+        return EXIT_USAGE;
+    if (t.count_max == 0) t.count_max = UINT64_MAX;
+    return removes ? remove_session(&t) : list_sessions(&t);
+}

@@ -1,0 +1,45 @@
+/* store/sessions/list.h: reads a tree's sessions page by page, for operators. Call it under the group's lock.
+ * (1) The order depends only on the ids of the connections, so any voter can continue a listing.
+ * (2) A session that keeps its connection's id throughout a listing appears exactly once.
+ * (3) A page is bounded in work. It may be empty although more follow. */
+#ifndef DUN_STORE_SESSIONS_LIST_H
+#define DUN_STORE_SESSIONS_LIST_H
+
+#include "store/store.h"
+
+enum { SESSION_LIST_VISITS_MAX = 16384 /* records and empty buckets, in one page */ };
+
+struct session_list {
+    struct dun_slice root;   /* "@NAME:" */
+    struct dun_slice user;   /* counts only with `by_user`, because an anonymous user is empty */
+    struct dun_slice client; /* empty: any */
+    bool by_user;
+    uint64_t from; /* where the page begins; 0 for the first one */
+};
+
+/* All of it is borrowed from the table. */
+struct session_view {
+    struct dun_slice user, client;
+    const char *peer;    /* NULL: it has no connection */
+    uint64_t offline_ms; /* by the group's clock, if it has no connection */
+    uint32_t expiry_s;   /* 0: it ends with its connection */
+    uint32_t filter_count;
+    bool has_will;
+    const struct session_record *record;
+};
+
+/* These return false if they want no more. */
+typedef bool (*session_visit_fn)(void *ctx, const struct session_view *v);
+typedef bool (*session_filter_fn)(void *ctx, struct dun_slice filter);
+
+static inline bool session_list_is_lookup(const struct session_list *list)
+{
+    return list->by_user && list->client.len != 0;
+}
+
+/* Returns the `from` of the next page, or 0 after the last one. */
+uint64_t session_list_read(const struct store *s, uint32_t group, const struct session_list *list,
+                           session_visit_fn visit, void *ctx);
+void session_list_filters(const struct session_view *v, session_filter_fn visit, void *ctx);
+
+#endif

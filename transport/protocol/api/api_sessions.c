@@ -1,0 +1,271 @@
+/* transport/protocol/api/api_sessions.c: see the header. */
+#include "transport/protocol/api/api_sessions.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/sessions/command.h"
+#include "store/sessions/list.h"
+#include "transport/codec/base64.h"
+#include "transport/codec/json_obj.h"
+#include "transport/codec/utf8.h"
+#include "transport/hub/log/group_read.h"
+#include "transport/hub/options.h"
+#include "transport/hub/publish/publish.h"
+#include "transport/protocol/convert.h"
+
+#include <stdio.h>
+
+enum {
+    LIMIT_DEFAULT = 100,
+    LIMIT_MAX = 1000,
+    PAGE_BYTES = 256 << 10,
+    FILTER_BYTES = 2 << 10, /* of one session, unless the request names only that one */
+    CURSOR_MAX = 16,
+    ROOT_SIZE = DUN_NAME_MAX + 2
+};
+
+/* ---- requests ---- */
+
+struct request {
+    struct dun_slice user, client, cursor;
+    uint32_t limit;
+};
+
+/* A removal takes only the first two. */
+static const struct json_field fields[] = {
+    {"user", JSON_FIELD_TEXT, offsetof(struct request, user)},
+    {"client_id", JSON_FIELD_TEXT, offsetof(struct request, client)},
+    {"cursor", JSON_FIELD_TEXT, offsetof(struct request, cursor)},
+    {"limit", JSON_FIELD_U32, offsetof(struct request, limit)},
+};
+enum { REMOVAL_FIELDS = 2 };
+
+static dun_err refuse(struct api_refusal *why, enum cmd_error code, const char *detail)
+{
+    *why = (struct api_refusal){.code = code, .detail = detail};
+    return DUN_E_DENIED;
+}
+
+static bool has_unknown_member(struct dun_slice body, size_t field_count)
+{
+    struct json_iter it;
+    if (json_object(body, &it) != DUN_OK) return true;
+    for (struct json_member m; json_next_member(&it, &m);) {
+        size_t i = 0;
+        while (i < field_count && !json_key_is(m.key, fields[i].name))
+            i++;
+        if (i == field_count) return true;
+    }
+    return false;
+}
+
+/* The data of out->user stays NULL if the body names no user. */
+static dun_err decode_request(struct hub *h, struct dun_slice body, size_t field_count,
+                              struct request *out, struct api_refusal *why)
+{
+    *out = (struct request){0};
+    dun_err e = api_decode_empty(body, why);
+    if (e != DUN_OK) return e;
+    if (json_check_type(body, JSON_OBJECT) != DUN_OK) body = dun_slice_str("{}");
+    dun_buf_reserve(&h->scratch, body.len);
+    if (json_obj_read(body, fields, field_count, &h->scratch, out) != DUN_OK) {
+        (void)refuse(why, CMD_ERR_BAD_REQUEST,
+                     "user, client_id and cursor must be strings, and limit a whole number");
+        return DUN_E_MALFORMED;
+    }
+    if (has_unknown_member(body, field_count))
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "the body has an unknown member; it may have user and client_id, and for a "
+                      "listing also limit and cursor");
+    if (out->user.len > UINT16_MAX || out->client.len > SESSION_CLIENT_MAX)
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "a user has at most 65,535 bytes, and a client id at most 1,024");
+    if (h->options->mqtt.namespace == NULL)
+        return refuse(why, CMD_ERR_NOT_AVAILABLE,
+                      "MQTT is off at this peer, because mqtt.namespace is not set");
+    return DUN_OK;
+}
+
+static struct dun_slice write_root(const struct hub *h, char out[ROOT_SIZE])
+{
+    (void)snprintf(out, ROOT_SIZE, "%s:", h->options->mqtt.namespace);
+    return dun_slice_str(out);
+}
+
+static bool read_cursor(struct dun_slice text, uint64_t *from)
+{
+    uint8_t bytes[CURSOR_MAX];
+    size_t len;
+    if (!base64_read(text, BASE64_PADDED, bytes, sizeof bytes, &len)) return false;
+    struct mp_reader r = mp_reader(dun_slice(bytes, len));
+    *from = mp_read_uint(&r);
+    return mp_ok(&r) && mp_at_end(&r);
+}
+
+static void write_cursor(struct json_obj *result, uint64_t from)
+{
+    struct dun_buf bytes = {0}, text = {0};
+    mp_write_uint(&bytes, from);
+    base64_write(&text, dun_buf_view(&bytes));
+    json_obj_text(result, "cursor", dun_buf_view(&text));
+    dun_buf_deinit(&bytes);
+    dun_buf_deinit(&text);
+}
+
+/* ---- listing ---- */
+
+struct listing {
+    struct group_read read;
+    struct session_list list;
+    struct json_arr sessions;
+    uint32_t room; /* for so many more sessions */
+    char root[ROOT_SIZE];
+    uint8_t names[]; /* the user and the client id of `list` */
+};
+
+struct filter_list {
+    struct json_arr filters;
+    size_t end; /* no filter begins after the buffer has reached this length */
+};
+
+/* The store takes any bytes as a name, but JSON does not. */
+static struct dun_slice as_text(struct dun_slice name)
+{
+    return utf8_valid(name) ? name : dun_slice_str("\xef\xbf\xbd");
+}
+
+static bool write_filter(void *ctx, struct dun_slice filter)
+{
+    struct filter_list *w = ctx;
+    json_arr_text(&w->filters, as_text(filter));
+    return w->filters.b->len < w->end;
+}
+
+static bool write_session(void *ctx, const struct session_view *v)
+{
+    struct listing *l = ctx;
+    struct json_obj o = json_arr_object(&l->sessions);
+    json_obj_text_always(&o, "user", as_text(v->user));
+    json_obj_text_always(&o, "client_id", as_text(v->client));
+    if (v->peer != NULL)
+        json_obj_str(&o, "node", v->peer);
+    else
+        json_obj_u64_always(&o, "offline_s", v->offline_ms / 1000);
+    json_obj_u64(&o, "expiry_s", v->expiry_s);
+    json_obj_bool_always(&o, "will", v->has_will);
+    json_obj_u64_always(&o, "num_filters", v->filter_count);
+    struct filter_list w = {.filters = json_obj_array(&o, "filters")};
+    w.end = session_list_is_lookup(&l->list) ? PAGE_BYTES : o.b->len + FILTER_BYTES;
+    session_list_filters(v, write_filter, &w);
+    json_arr_end(&w.filters);
+    json_obj_end(&o);
+    return --l->room != 0 && o.b->len < PAGE_BYTES;
+}
+
+static void write_page(struct group_read *r, const struct store *store, uint32_t group)
+{
+    struct listing *l = DUN_CONTAINER(r, struct listing, read);
+    struct json_obj reply = json_obj_begin(api_call_body(r->s));
+    struct json_obj result = json_obj_object(&reply, "result");
+    l->sessions = json_obj_array(&result, "sessions");
+    uint64_t next = session_list_read(store, group, &l->list, write_session, l);
+    json_arr_end(&l->sessions);
+    if (next != 0) write_cursor(&result, next);
+    json_obj_end(&result);
+    json_obj_end(&reply);
+}
+
+static void send_page(struct group_read *r, dun_err e)
+{
+    if (e == DUN_OK)
+        api_call_answer(r->s, 200);
+    else
+        api_call_unavailable(r->s, "refused: this peer could not confirm that its sessions are "
+                                   "current; try again, or ask another voter");
+    session_resume(r->s);
+}
+
+static struct dun_slice copy_name(uint8_t *to, struct dun_slice name)
+{
+    if (name.len != 0) memcpy(to, name.data, name.len);
+    return dun_slice(to, name.len);
+}
+
+dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct request q;
+    uint64_t from = 0;
+    dun_err e = decode_request(s->hub, body, DUN_COUNT(fields), &q, why);
+    if (e != DUN_OK) return e;
+    if (q.limit > LIMIT_MAX)
+        return refuse(why, CMD_ERR_BAD_REQUEST, "limit is over 1000; continue with the cursor");
+    if (q.cursor.len != 0 && !read_cursor(q.cursor, &from))
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "cursor is not from a result of sessions; leave it out to begin again");
+    if (!group_read_is_possible(s->hub))
+        return refuse(why, CMD_ERR_NOT_AVAILABLE,
+                      "this peer is an edge, which has no table of sessions; ask a voter");
+
+    struct listing *l = dun_calloc(1, sizeof *l + q.user.len + q.client.len);
+    l->read.read = write_page;
+    l->read.done = send_page;
+    l->room = q.limit != 0 ? q.limit : LIMIT_DEFAULT;
+    l->list = (struct session_list){.root = write_root(s->hub, l->root),
+                                    .user = copy_name(l->names, q.user),
+                                    .client = copy_name(l->names + q.user.len, q.client),
+                                    .by_user = q.user.data != NULL,
+                                    .from = from};
+    if (api_call(s)->batch && !session_list_is_lookup(&l->list)) session_charge(s, WORK_TURN);
+    group_read_ask(s, &l->read, l->list.root);
+    return DUN_OK;
+}
+
+/* ---- removal ---- */
+
+static void send_removal_error(struct session *s, dun_err e)
+{
+    if (e == DUN_E_VERSION)
+        api_call_error(s, CMD_ERR_NOT_AVAILABLE,
+                       "the cluster has no sessions until you run `dunlin cluster upgrade`");
+    else if (e == DUN_E_UNREADY)
+        api_call_unready(s);
+    else
+        api_call_error(s, convert_error(e),
+                       e == DUN_E_TIMEOUT ? "the session may be removed, or yet be; repeat the call"
+                                          : dun_err_text(e));
+}
+
+static void on_removed(struct session *s, uint32_t tag, const struct node_reply *r)
+{
+    (void)tag;
+    if (r->err != DUN_OK) {
+        send_removal_error(s, r->err);
+        return;
+    }
+    struct json_obj reply = json_obj_begin(api_call_body(s));
+    struct json_obj result = json_obj_object(&reply, "result");
+    json_obj_bool_always(&result, "removed", r->seq == SESSION_FOUND);
+    json_obj_end(&result);
+    json_obj_end(&reply);
+    api_call_answer(s, 200);
+}
+
+dun_err api_sessions_remove(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct request q;
+    char root[ROOT_SIZE], channel[DUN_CHANNEL_MAX];
+    struct dun_buf command = {0};
+    dun_err e = decode_request(s->hub, body, REMOVAL_FIELDS, &q, why);
+    if (e != DUN_OK) return e;
+    if (q.client.len == 0) return refuse(why, CMD_ERR_BAD_REQUEST, "client_id is required");
+    session_entry_write(&command,
+                        &(struct session_entry){.type = SESSION_REMOVE,
+                                                .user = q.user.len != 0 ? q.user : dun_slice("", 0),
+                                                .client = q.client});
+    api_call(s)->http.replied = on_removed;
+    e = publish_commands(s, 0, session_channel(write_root(s->hub, root), 0, channel),
+                         dun_buf_view(&command));
+    dun_buf_deinit(&command);
+    if (e != DUN_OK) send_removal_error(s, e);
+    return DUN_OK;
+}

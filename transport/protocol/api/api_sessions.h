@@ -1,0 +1,11 @@
+/* transport/protocol/api/api_sessions.h: the methods that list a page of MQTT sessions, and remove one session.
+ * A listing reads this peer's table, so it needs a voter. A removal is a command, and works at any peer. */
+#ifndef DUN_TRANSPORT_PROTOCOL_API_SESSIONS_H
+#define DUN_TRANSPORT_PROTOCOL_API_SESSIONS_H
+
+#include "transport/protocol/api/api_call.h"
+
+dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusal *why);
+dun_err api_sessions_remove(struct session *s, struct dun_slice body, struct api_refusal *why);
+
+#endif
