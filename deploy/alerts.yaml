@@ -185,9 +185,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Last values take over 90 % of store.state_memory at {{ $labels.peer }}."
+          summary: "Last values and MQTT sessions take over 90 % of store.state_memory at {{ $labels.peer }}."
           description: >-
-            At 100 %, a publish that adds a value fails. Raise store.state_memory, or delete values.
+            At 100 %, new values and persistent sessions are refused. Raise store.state_memory, or delete some of them.
           runbook: docs/run/troubleshooting.md#publishers-get-errors
 
       - alert: DunlinTreeFull

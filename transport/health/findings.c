@@ -65,9 +65,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                            "check that disk and its other load, or move store.dir to a faster one"},
     [FINDING_CPU_SHORT] = {"cpu_short", LEVEL_WARNING, "cpu", "A peer is short of processor time",
                            "raise its CPU limit, or take other work off its host"},
-    /* No rule of this release raises it. The code stays, because alerts may name it. */
     [FINDING_UPGRADE_NEEDED] = {"upgrade_needed", LEVEL_WARNING, "upgrade",
-                                "A namespace needs the upgrade",
+                                "MQTT needs the upgrade",
                                 "run dunlin cluster upgrade once all peers have this release"},
     [FINDING_VALUES_FULL] =
         {"values_full", LEVEL_WARNING, "values", "Last values are short of memory",

@@ -70,11 +70,13 @@
     or while the peer is not ready.
 - code: upgrade_needed
   meaning: >-
-    A namespace needs [`dunlin cluster upgrade`](../run/upgrading.md). Only peers of an earlier release report this.
+    MQTT is configured, but its clients cannot connect until you run [`dunlin cluster upgrade`](../run/upgrading.md).
+    Peers of an earlier release report this code for a namespace that needs the upgrade.
 - code: values_full
   meaning: >-
-    [Last values](../build/last-values.md#limits) take 90 % or more of `store.state_memory` at a voter. At 100 %,
-    publishes that would add a last value are refused.
+    [Last values](../build/last-values.md#limits) and MQTT sessions take 90 % or more of `store.state_memory` at a voter.
+    At 100 %, new last values and new persistent sessions are refused. [`dunlin sessions`](tool.md#sessions) lists and
+    removes sessions.
 - code: tree_full
   meaning: A tree has three quarters or more of the [channels that it can hold](limits.md#a-full-tree).
 - code: keeps_less

@@ -190,10 +190,16 @@ static void judge_sources(const struct peer_facts *p, struct findings *all)
         facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot use Kafka (%.*s)", TEXT(p->name),
                    TEXT(why));
     int64_t percent = facts_number(p->state_percent);
-    if (percent >= STATE_FULL_PERCENT)
-        facts_note(all, FINDING_VALUES_FULL, p,
-                   "last values take %lld %% of store.state_memory at %.*s%s", (long long)percent,
-                   TEXT(p->name), percent >= 100 ? ", so new ones are refused" : "");
+    if (percent < STATE_FULL_PERCENT) return;
+    bool has_sessions = field_u64(p->mqtt, "sessions") > 0;
+    struct finding *found = facts_note(
+        all, FINDING_VALUES_FULL, p, "last values%s take %lld %% of store.state_memory at %.*s%s",
+        has_sessions ? " and MQTT sessions" : "", (long long)percent, TEXT(p->name),
+        percent >= 100 ? ", so new ones are refused" : "");
+    if (found != NULL && has_sessions)
+        dun_buf_str(&found->remedy,
+                    "raise store.state_memory, delete values with `dunlin values remove`, or "
+                    "remove unused sessions with `dunlin sessions remove`");
 }
 
 static void append_namespace(struct dun_buf *text, struct dun_slice object)

@@ -238,6 +238,13 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
     if (level > 0 && level < field_number(f->cluster, "format_level_max"))
         facts_note(all, FINDING_NOT_UPGRADED, NULL,
                    "the cluster still uses the formats of an earlier release");
+    const struct peer_facts *p = f->peers;
+    while (p < f->peers + f->count && !field_is_true(p->mqtt, "needs_upgrade"))
+        p++;
+    if (p < f->peers + f->count)
+        facts_note(all, FINDING_UPGRADE_NEEDED, NULL,
+                   "MQTT is configured, but no MQTT client can connect until the cluster is "
+                   "upgraded");
 }
 
 void judge_voters(const struct facts *f, struct health *v)

@@ -120,8 +120,9 @@ static void warn_of_full_values(struct core_report *r, const struct store_stats 
     dun_log(r->l->config.log, DUN_LOG_WARN,
             "values_full name=%s values=%llu why=\"publishes that would add or enlarge a last "
             "value are refused\" "
-            "remedy=\"raise store.state_memory, or delete values with `dunlin values remove`\"",
-            r->nc->name, (unsigned long long)st->values);
+            "remedy=\"raise store.state_memory, or delete values with `dunlin values remove`%s\"",
+            r->nc->name, (unsigned long long)st->values,
+            st->sessions != 0 ? ", or MQTT sessions with `dunlin sessions remove`" : "");
 }
 
 /* Logs each new problem, since a certificate also ends while nobody reloads it. */

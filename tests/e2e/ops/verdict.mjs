@@ -1,15 +1,18 @@
 // Provokes each finding of docs/reference/findings.md, and sees it in all six places, at voters and at edges.
 // The slow ones need DUN_TEST_FULL=1. With DUN_SCREENSHOTS=DIR, that form keeps a picture of each.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { rmdirSync, statfsSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { LIBRARY } from '../../chaos/skew.mjs';
 import { throttle } from '../lib/cpu_limit.mjs';
 import { diskCluster, setFault, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlinBench, dunlind, full } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
+import { planMqtt } from '../lib/mqtt.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -287,8 +290,16 @@ provokesInFull(['drained', 'all_drained'], async (sees) => {
   await allIsWell([n1, e1]);
 });
 
-// No rule of this release raises this code, but it stays in the metric for alerts that name it.
-provoked.add('upgrade_needed');
+provokes(['upgrade_needed'], async (sees) => {
+  const cluster = await planMqtt({ peers: 1 });
+  const [n1] = cluster.peers;
+  useDirectory(n1, 'always');
+  execFileSync('tar', ['-C', n1.dir, '-xzf', fileURLToPath(new URL('../../samples/0.3.0.tar.gz', import.meta.url))]);
+  await cluster.start();
+  assert.match((await sees('upgrade_needed', n1)).reason, /^MQTT is configured/);
+  await succeeds([n1], 'cluster', 'upgrade');
+  await until('the finding ends', 20_000, async () => (await n1.status()).health.findings.every(({ check }) => check !== 'upgrade'));
+});
 
 provokesInFull(['not_upgraded'], async (sees) => {
   const cluster = await new Cluster({ edges: 1, extra: set('store.max_memory=16MiB') }).plan();

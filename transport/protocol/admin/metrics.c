@@ -200,13 +200,17 @@ static const struct prom_row metrics[] = {
      "Number of last values that this peer holds. A last value is a channel's newest message, kept "
      "for new subscribers.",
      AT(store.values), PROM_ONE},
+    {"mqtt_sessions",
+     "MQTT sessions of the whole cluster, with or without a connection. Each voter reports all of "
+     "them, and an edge reports 0.",
+     AT(store.sessions), PROM_ONE},
     {"store_state_bytes",
-     "Memory used by last values, the newest messages that channels keep for new subscribers. Its "
-     "limit is store.state_memory.",
+     "Memory used by MQTT sessions and by last values, the newest messages that channels keep for "
+     "new subscribers. Its limit is store.state_memory.",
      AT(store.state_bytes), PROM_ONE},
     {"store_state_bytes_max",
-     "The value of store.state_memory. When the channels' last values take this much memory, "
-     "publishes that would add or enlarge one are refused.",
+     "The value of store.state_memory. When last values and MQTT sessions take this much memory, "
+     "whatever would add or enlarge a value or a persistent session is refused.",
      AT(store.state_bytes_max), PROM_ONE},
     {"store_history_short",
      "1 while this peer drops messages from history before they expire, because it has reached "

@@ -119,7 +119,7 @@ static void write_symptoms(struct json_obj *o, const struct hub_status *st)
         json_obj_u64_always(o, "cpu_waiting_percent", st->cpu_short.waiting_percent);
     }
     write_retention(o, st);
-    if (st->store.values != 0)
+    if (st->store.values != 0 || st->store.sessions != 0)
         json_obj_u64_always(o, "state_percent",
                             st->store.state_bytes * 100 / st->store.state_bytes_max);
     json_obj_u64(o, "tree_channels", st->store.tree_channels);
@@ -151,6 +151,17 @@ static void write_certificate(struct json_obj *report, const struct hub_tls *tls
         json_obj_str(&o, "setting", tls->setting);
         json_obj_str(&o, "problem", tls->problem);
     }
+    json_obj_end(&o);
+}
+
+static void write_mqtt(struct json_obj *report, const struct hub_status *st)
+{
+    uint32_t level = st->node.change.level; /* A peer that has just started may not know it. */
+    struct json_obj o = json_obj_object(report, "mqtt");
+    json_obj_u64_always(&o, "clients", st->counters[COUNTER_MQTT_CLIENTS]);
+    if (!st->node.edge.cached) json_obj_u64_always(&o, "sessions", st->store.sessions);
+    json_obj_bool(&o, "needs_upgrade",
+                  level != FORMAT_LEVEL_NONE && !format_is_allowed(FORMAT_SESSIONS, level));
     json_obj_end(&o);
 }
 
@@ -216,6 +227,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     if (n->identity.other.peer[0] != '\0') write_other_cluster(&o, n);
     figures_write(&o, st, h->now_ms);
     if (st->disk.sync != NULL) write_disk(&o, &st->disk);
+    if (h->options->mqtt.namespace != NULL) write_mqtt(&o, st);
     if (h->ops.feeds != NULL) {
         json_obj_key(&o, h->ops.feeds->name);
         h->ops.feeds->report(h->ops.feeds->ctx, false, b);

@@ -139,6 +139,9 @@ static void voters_and_their_changes(void **state)
         {"changing", .cluster = "'change':{'to':['n1'],'stalled_ms':19999}"},
         {"change_stuck", .cluster = "'change':{'to':['n1'],'stalled_ms':20000}"},
         {"not_upgraded", .cluster = "'format_level':1,'format_level_max':2"},
+        {"upgrade_needed not_upgraded", .all = ",'mqtt':{'needs_upgrade':true}",
+         .cluster = "'format_level':1,'format_level_max':2"},
+        {"", .all = ",'mqtt':{'clients':1,'sessions':2}"},
         {"", .cluster = "'format_level':0,'format_level_max':2"}, /* the peer is starting */
         {"", .cluster = "'format_level':2,'format_level_max':2"},
     };

@@ -14,6 +14,7 @@
  * @property {Record<string, string>} [missing]
  * @property {{ resident?: number, store?: number, store_max?: number, groups?: number, leads?: string }} [figures]
  * @property {{ state: string, why?: string }} [kafka]
+ * @property {{ clients: number, sessions?: number }} [mqtt]
  * @property {{ unused?: string, bytes?: number, free_bytes?: number, aside_bytes?: number, sync_ms?: number }} [disk]
  * @property {{ voter?: string, behind_ms?: number, cache_bytes?: number }} [edge]
  */

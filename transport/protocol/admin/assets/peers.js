@@ -179,6 +179,17 @@ function showGroups(cluster) {
   );
 }
 
+/**
+ * Each peer counts its own clients, but each voter has all sessions.
+ * @param {Cluster} cluster
+ */
+function mqttNote({ peers }) {
+  const reports = peers.flatMap(({ report }) => report?.mqtt ?? []);
+  const clients = reports.reduce((sum, mqtt) => sum + mqtt.clients, 0);
+  const sessions = Math.max(0, ...reports.map((mqtt) => mqtt.sessions ?? 0));
+  return reports.length > 0 && el('p.note', {}, el('b', {}, 'MQTT: '), `${count(clients, 'client')} connected, ${count(sessions, 'session')}`);
+}
+
 /** @param {Cluster} cluster */
 export function showPeers(cluster) {
   const others = cluster.peers.filter(({ role }) => role !== 'voter' && role !== 'edge');
@@ -187,7 +198,7 @@ export function showPeers(cluster) {
   const summary = [count(voters.length, 'voter'), edges > 0 && count(edges, 'edge'), others.length > 0 && count(others.length, 'other')];
   const isLong = (/** @type {Peer} */ { name, zone = '', report }) => name.length + zone.length > SHORT_LABEL_MAX || report?.disk !== undefined;
   byId('cluster').classList.toggle('long-rows', [...voters, ...others].some(isLong));
-  update(byId('peers'), heading('Peers', summary.filter(Boolean).join(', ')), peerTable(cluster, [...voters, ...others]));
+  update(byId('peers'), heading('Peers', summary.filter(Boolean).join(', ')), peerTable(cluster, [...voters, ...others]), mqttNote(cluster));
   showGroups(cluster);
   showEdges(cluster);
 }
