@@ -6,7 +6,8 @@ target_compile_definitions(dun_sim_node PUBLIC DUN_SIM_MUTATIONS)
 target_link_libraries(dun_sim_node PUBLIC dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
 
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/identity/*.c
-     ${CMAKE_CURRENT_SOURCE_DIR}/wan/*.c ${CMAKE_CURRENT_SOURCE_DIR}/voters/*.c)
+     ${CMAKE_CURRENT_SOURCE_DIR}/wan/*.c ${CMAKE_CURRENT_SOURCE_DIR}/voters/*.c
+     ${CMAKE_CURRENT_SOURCE_DIR}/sessions/*.c)
 set_property(SOURCE ${CMAKE_CURRENT_SOURCE_DIR}/sim_main.c APPEND
              PROPERTY COMPILE_DEFINITIONS DUN_GIT_COMMIT="${DUN_GIT_COMMIT}")
 add_executable(dunlin-sim ${sim_sources})
@@ -80,7 +81,8 @@ sim_test(swim_usage sh -c "${crowd} --peers 2 && exit 1 || test $? -eq 64 && ${c
 # One test for each seeded fault: the checkers must find it.
 file(READ ${CMAKE_SOURCE_DIR}/store/rules.h store_rules)
 file(READ ${CMAKE_SOURCE_DIR}/cluster/rules.h cluster_rules)
-string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${store_rules}${cluster_rules}")
+file(READ ${CMAKE_SOURCE_DIR}/store/sessions/rules.h session_rules)
+string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${store_rules}${cluster_rules}${session_rules}")
 file(READ mutations.txt first_seeds)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS mutations.txt)
 foreach(entry ${mutation_entries})

@@ -4,6 +4,7 @@
 
 #include "cluster/rules.h"
 #include "store/journal/journal_rules.h"
+#include "store/sessions/rules.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -26,6 +27,7 @@ static const struct {
 } mutations[] = {{"none", "no fault", 0},
 #define X(constant, name, text) {#name, text, MUTATION_##constant},
                  STORE_MUTATION_MAP(X) CLUSTER_MUTATION_MAP(X) JOURNAL_MUTATION_MAP(X)
+                     SESSION_MUTATION_MAP(X)
 #undef X
 };
 

@@ -1,5 +1,6 @@
 /* tests/sim/stories.c: the names that --schedule takes, beside those of schedules.c. */
 #include "tests/sim/identity/stories.h"
+#include "tests/sim/sessions/stories.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/voters/stories.h"
 #include "tests/sim/wan/stories.h"
@@ -94,6 +95,7 @@ static const struct sim_schedule stories[] = {
     {"wan_failover", sim_wan_failover},
     {"wan_many_channels", sim_wan_many_channels},
     {"wan_firewall", sim_wan_firewall},
+    {"mqtt_sessions", sim_mqtt_sessions},
 };
 
 const struct sim_schedule *sim_schedule_at(uint32_t index)

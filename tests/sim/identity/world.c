@@ -259,6 +259,7 @@ static void perform(struct host *h)
         h->unnumbered += m->seq == 0 && m->kind == STORE_MSG_PUBLISHED;
         h->misses += m->kind == STORE_MSG_MISSED;
     }
+    if (w->observe != NULL) w->observe(w->observe_ctx, (uint32_t)(h - w->hosts), o);
     EXPECT(w, o->conflict[0] == '\0');
     node_out_clear(h->node);
     if (outlived_boot != 0) start_again(h, outlived_boot);
@@ -284,7 +285,7 @@ static void run_one_ms(struct world *w)
     w->now_ms++;
     for (uint32_t i = 0; i < w->packet_count; i++) {
         struct world_packet k = w->packets[i];
-        if (k.at_ms > w->now_ms) {
+        if (k.at_ms > w->now_ms || w->hosts[k.to].frozen) {
             w->packets[kept++] = k;
             continue;
         }
@@ -294,7 +295,7 @@ static void run_one_ms(struct world *w)
     w->packet_count = kept;
     for (uint32_t i = 0; i < HOSTS; i++) {
         struct host *h = &w->hosts[i];
-        if (h->node == NULL) continue;
+        if (h->node == NULL || h->frozen) continue;
         for (enum journal_lane lane = 0; lane < JOURNAL_LANES; lane++) {
             if (h->batches[lane] == NULL || h->synced_ms[lane] > w->now_ms) continue;
             write_batch(h, h->batches[lane]);

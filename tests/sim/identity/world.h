@@ -35,6 +35,7 @@ struct host {
     struct dun_log log;
     char gossip[24], replication[24];
     uint64_t boot, wall_ahead_ms;
+    bool frozen; /* it takes no step, and its packets wait */
     /* These two apply from the next start on. */
     bool runs_0_3;              /* it knows only the format level of that release */
     bool files_lack_id;         /* it reads them as if they had disk format 1 */
@@ -66,6 +67,9 @@ struct world {
     uint32_t packet_count, packet_cap;
     uint64_t cookie;
     struct node_reply reply; /* to the last publish; cookie 0: none yet */
+    /* Unless NULL, this sees the effects of each host's steps. It must not step a host itself. */
+    void (*observe)(void *ctx, uint32_t host, const struct node_out *out);
+    void *observe_ctx;
 };
 
 /* Tells @story with the seeds 1 to @seeds, or a multiple by DUN_SIM_STORIES. true: all held. */

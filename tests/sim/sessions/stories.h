@@ -1,0 +1,9 @@
+/* tests/sim/sessions/stories.h: stories about the table of sessions, told in the world of identity/. */
+#ifndef DUN_TESTS_SIM_SESSIONS_STORIES_H
+#define DUN_TESTS_SIM_SESSIONS_STORIES_H
+
+#include <stdbool.h>
+
+bool sim_mqtt_sessions(bool trace);
+
+#endif
