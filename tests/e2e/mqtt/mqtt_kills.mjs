@@ -1,0 +1,234 @@
+// MQTT's persistent sessions and shared subscriptions outlive any peer, all peers, and the voters that stored them.
+import assert from 'node:assert/strict';
+import { mkdtempSync } from 'node:fs';
+import { historyOf, useDirectory } from '../lib/disk.mjs';
+import { dunlin, pick } from '../lib/env.mjs';
+import { channelOf, mqttClient, planMqtt, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
+import { anyOf, persistent, Receiver, Sender } from '../lib/mqtt_devices.mjs';
+import { CONFIG, insistentClient, primaryOf, range } from '../lib/mqtt_faults.mjs';
+import { run, scratchDir, story } from '../lib/peers.mjs';
+import { settled, startAll, succeeds } from '../lib/voters.mjs';
+import { until } from '../lib/wait.mjs';
+
+const OPTIONS = { config: CONFIG, tree: { history_size: 1_000_000 } };
+// This is longer than the second after which a peer saves positions.
+const SLOW_MS = 1300;
+
+/** Senders of both versions and QoS levels, and the receivers that a story adds. */
+class Load {
+  receivers = [];
+
+  constructor(t, peers) {
+    this.peers = peers;
+    this.senders = VERSIONS.flatMap((version) => [1, 2].map((qos) => new Sender(peers, { id: `v${version}q${qos}`, version, qos })));
+    t.after(() => Promise.all(this.devices.map((device) => device.stop())));
+  }
+
+  get devices() {
+    return [...this.senders, ...this.receivers];
+  }
+
+  /** As until(), but gives up as soon as a device has seen a fault. */
+  async until(what, condition) {
+    const fault = () => this.devices.find((device) => device.fault)?.fault;
+    await until(what, 60_000, () => fault() ?? condition());
+    assert.ifError(fault());
+  }
+
+  async addReceiver({ peers = this.peers, ...options }) {
+    const count = this.receivers.length;
+    const receiver = new Receiver(peers, { id: `r${count}`, version: VERSIONS[count % 2], ...options }).start();
+    this.receivers.push(receiver);
+    await this.until(`${receiver.id} is subscribed`, () => receiver.isSubscribed);
+    return receiver;
+  }
+
+  goesOn(count = 20) {
+    const before = this.senders.map((sender) => sender.sent);
+    return this.until('all senders go on', () => this.senders.every((sender, i) => sender.sent >= before[i] + count));
+  }
+
+  /** Kills @victim while @visitors are connected to it, and starts it again. */
+  async kill(victim, visitors) {
+    for (const device of visitors) device.moveTo(victim);
+    await this.until(`the visitors are at ${victim.name}`, () => {
+      for (const device of visitors) if (device.client !== undefined && device.client.peer !== victim) device.moveTo(victim);
+      return visitors.every((device) => device.client?.peer === victim);
+    });
+    await this.goesOn(20 + anyOf(range(100)));
+    await victim.kill();
+    await this.goesOn();
+    await victim.start().ready(60_000);
+  }
+
+  /** Pauses the senders, and waits until each of @groups of receivers has every message. Returns the number of repeats. */
+  async expectAll(groups) {
+    for (const sender of this.senders) sender.isPaused = true;
+    await this.until('all publishes are complete', () => this.senders.every((sender) => sender.inFlight.size === 0));
+    const all = this.senders.flatMap(({ topic, sent }) => range(sent).map((number) => `${topic},${number}`));
+    let repeats = 0;
+    for (const group of groups) {
+      const got = () => group.flatMap((receiver) => receiver.got);
+      await this.until(`${group.map(({ id }) => id)} got everything`, () => {
+        const keys = new Set(got().map(String));
+        const missing = all.filter((key) => !keys.has(key));
+        assert.equal(missing.length, 0, `${missing.length} of ${all.length} are missing: ${missing.slice(0, 8).join(' ')}`);
+        return true;
+      });
+      repeats += got().length - all.length;
+    }
+    console.log(`${all.length} messages, ${repeats} repeated deliveries`);
+    return repeats;
+  }
+}
+
+story('under kills, persistent subscribers lose no QoS 1 message, and no QoS 2 publish is committed twice', async (t) => {
+  const cluster = await startMqtt({ edges: 1, ...OPTIONS });
+  const load = new Load(t, cluster.all);
+  for (const holdMs of [0, 0, SLOW_MS, SLOW_MS]) await load.addReceiver({ filter: 'load/#', holdMs });
+  const absent = await load.addReceiver({ filter: 'load/+' });
+  await absent.stop();
+  for (const sender of load.senders) sender.start();
+
+  const present = load.devices.filter((device) => device !== absent);
+  for (const i of range(pick(4, 4, 100))) {
+    await load.kill(cluster.all[i % cluster.all.length], present.filter(() => Math.random() < 0.6));
+    await settled(cluster.peers, cluster.names);
+  }
+  await load.addReceiver({ id: absent.id, version: absent.version, isSubscribed: true });
+  const receivers = load.receivers.filter((receiver) => receiver !== absent);
+  await load.expectAll(receivers.map((receiver) => [receiver]));
+
+  for (const { topic, qos, sent } of load.senders) {
+    for (const { id, got } of receivers) {
+      const firstCopies = new Set(got.filter(([from]) => from === topic).map(([, number]) => number));
+      assert.deepEqual([...firstCopies], range(sent), `the order of ${topic} at ${id}`);
+    }
+    const { messages } = await historyOf(cluster.peers[0], channelOf(topic));
+    if (qos === 2) assert.deepEqual([...messages.values()], range(sent), `the commits of ${topic}`);
+  }
+});
+
+/** Leaves a session with an unacknowledged message, a queued one, an unreleased QoS 2 publish and a will.
+ *  Returns a function that resumes the session at a peer, and checks all of that. */
+async function leaveSession(peer, name, version) {
+  const id = `${name}${version}`;
+  const will = { topic: `${id}/will`, payload: 'offline', qos: 1, retain: true };
+  const options = { version, acks: false, ...persistent(id, version) };
+  const once = { cmd: 'publish', topic: `${id}/once`, payload: '1', qos: 2, messageId: 9 };
+  const client = await insistentClient(peer, { ...options, will });
+  const sender = await mqttClient(peer);
+  assert.deepEqual(await client.subscribe(`${id}/in/#`, { qos: 1 }), [1]);
+  assert.equal(await sender.publish(`${id}/in/a`, 'sent'), 0);
+  const sent = await client.take('publish');
+  client.send(once);
+  await client.take('pubrec');
+  assert.equal(await sender.publish(`${id}/in/b`, 'queued'), 0);
+
+  return async (other) => {
+    const resumed = await insistentClient(other, options);
+    assert.ok(resumed.connack.sessionPresent, `${id} finds its session`);
+    const [again, queued] = await resumed.messages(2);
+    assert.deepEqual([again.text, again.dup, again.messageId, queued.text], ['sent', true, sent.messageId, 'queued']);
+    resumed.send({ ...once, dup: true });
+    await resumed.take('pubrec');
+    resumed.send({ cmd: 'pubrel', messageId: once.messageId });
+    assert.equal((await resumed.take('pubcomp')).reasonCode ?? 0, 0);
+    assert.equal(await resumed.publish(`${id}/in/c`, 'new'), 0);
+    assert.equal((await resumed.take('publish')).text, 'new');
+    for (const { topic } of [once, will]) assert.equal((await historyOf(other, channelOf(topic))).messages.size, 1, topic);
+  };
+}
+
+async function leaveSessions(peer, name) {
+  const checks = await Promise.all(VERSIONS.map((version) => leaveSession(peer, name, version)));
+  return (other) => Promise.all(checks.map((check) => check(other)));
+}
+
+story('sessions resume after a change of voters', async () => {
+  const cluster = await planMqtt({ peers: 2, edges: 1, ...OPTIONS });
+  const [n1, n2] = cluster.peers;
+  cluster.voters = ['n1'];
+  n2.voters = [];
+  await startAll(cluster.all);
+  const resume = await leaveSessions(n1, 'moved');
+  const atEdge = await leaveSessions(cluster.edges[0], 'edge');
+  await succeeds([n1], 'voters', 'replace', 'n1', 'n2');
+  await settled(cluster.peers, ['n2']);
+  await n1.kill();
+  await resume(cluster.edges[0]);
+  await atEdge(n2);
+});
+
+async function store(...words) {
+  const { status, stdout, stderr } = await run(dunlin, ['store', ...words]).exited;
+  assert.equal(status, 0, stderr);
+  return stdout;
+}
+
+story('sessions resume after all peers were killed, and from a backup', async () => {
+  const cluster = await planMqtt(OPTIONS);
+  const [n1, n2, n3] = cluster.peers;
+  for (const peer of cluster.peers) useDirectory(peer, 'always');
+  await cluster.start();
+  const afterKill = await leaveSessions(n1, 'killed');
+  await cluster.killAll();
+  await cluster.start();
+  await afterKill(n2);
+
+  // An orderly stop writes checkpoints, so these sessions do not come from the log.
+  const afterStop = await leaveSessions(n2, 'stopped');
+  await Promise.all(cluster.peers.map((peer) => peer.terminate()));
+  await cluster.start();
+  await afterStop(n3);
+
+  const fromBackup = await leaveSessions(n3, 'saved');
+  const file = `${n3.dir}.backup`;
+  // A data directory may lag behind the commits, so the test waits for a backup with a later message.
+  await (await mqttClient(n3)).publish('mark', 'in the backup');
+  const copy = mkdtempSync(`${scratchDir()}/copy-`);
+  await until('the backup has the mark', 20_000, async () => {
+    await store('backup', n3.dir, file);
+    await store('restore', copy, file, '--replace');
+    return (await store('salvage', copy)).includes(channelOf('mark'));
+  });
+  await mqttClient(n1, persistent('newer', 5));
+  await cluster.killAll();
+  for (const peer of cluster.peers) await store('restore', peer.dir, file, '--replace');
+  await cluster.start();
+  await fromBackup(n1);
+  assert.ok(!(await mqttClient(n1, persistent('newer', 5))).connack.sessionPresent);
+});
+
+story('members of a share join and die under load, and nothing is lost', async (t) => {
+  const cluster = await startMqtt({ edges: 1, ...OPTIONS });
+  const load = new Load(t, cluster.all);
+  const primary = await primaryOf(cluster.peers);
+  const join = (options) => load.addReceiver({ filter: '$share/workers/load/#', ...options });
+  // A share ends with its last member's session, so this one is persistent.
+  const founder = await join({ holdMs: 100 });
+  for (const sender of load.senders) sender.start();
+  const members = [];
+  for (const i of range(4)) {
+    await load.goesOn();
+    members.push(await join({ holdMs: 100 * i, clean: i > 1 }));
+  }
+  await load.until('every member has work', () => members.every((member) => member.got.length > 0));
+  const repeats = await load.expectAll([load.receivers]);
+  assert.ok(repeats === 0 || load.devices.some((device) => device.connections > 1), 'only a broken connection repeats messages');
+
+  for (const sender of load.senders) sender.isPaused = false;
+  for (const i of range(pick(1, 1, 100))) {
+    await members.shift().stop();
+    members.push(await join({ holdMs: anyOf([0, 100, SLOW_MS]), clean: i % 2 === 0 }));
+    await load.kill(i === 0 ? primary : anyOf(cluster.all), [founder, anyOf(members)]);
+    await settled(cluster.peers, cluster.names);
+  }
+  // This member does not come back, so its slots return only when the cluster gives up on its peer.
+  const [edge] = cluster.edges;
+  const last = await join({ holdMs: SLOW_MS, peers: [edge] });
+  await load.until('the last member has work', () => last.got.length > 0);
+  await edge.kill();
+  await load.goesOn();
+  await load.expectAll([load.receivers]);
+});
