@@ -98,7 +98,7 @@ static dun_err remove_session(struct session_run *run, const struct session_entr
     if (r == NULL) return DUN_OK;
     if (r->owner != NULL) session_notify(run, r, (struct session_entry){.type = SESSION_REMOVED});
     end_session(run, r);
-    run->found = true;
+    run->result = SESSION_FOUND;
     return DUN_OK;
 }
 
@@ -135,7 +135,7 @@ static void resume(struct session_run *run, struct session_record *r)
                                           .flags = s->epoch != run->epoch ? SESSION_NEW_EPOCH : 0,
                                           .seq = run->head,
                                           .sent_to = s->sent_to});
-    run->found = true;
+    run->result = SESSION_FOUND;
 }
 
 static dun_err attach(struct session_run *run, const struct session_entry *e)
@@ -151,6 +151,10 @@ static dun_err attach(struct session_run *run, const struct session_entry *e)
     bool grows =
         e->will.len > SMALL_WILL_MAX || (e->expiry_s != 0 && (r == NULL || !is_persistent(r)));
     if (run->fence->state_full && grows) return DUN_E_STATE_FULL;
+    if (r != NULL && r->owner != NULL && (e->flags & SESSION_IF_FREE) != 0) {
+        run->result = SESSION_IN_USE;
+        return DUN_OK;
+    }
     if (r != NULL) r = r->owner != NULL ? take_over(run, r) : follow_clock(run, r);
     if (r != NULL && (e->flags & SESSION_CLEAN) != 0) {
         end_session(run, r);
@@ -230,6 +234,7 @@ void sessions_apply(const struct store *s, struct store_group *g, const struct s
                               .clock_ms = g->clock_ms,
                               .epoch = g->epoch_floor, /* g->epoch also rises with a DROP */
                               .head = tree_head(g),
+                              .result = SESSION_DONE,
                               .publishes = publishes};
     for (struct session_entry e; out->err == DUN_OK && session_entry_read(&in, &e);)
         out->err = apply_entry(&run, &e);
@@ -238,6 +243,6 @@ void sessions_apply(const struct store *s, struct store_group *g, const struct s
     if (!mp_ok(&in)) out->err = DUN_E_MALFORMED;
     if (out->err == DUN_OK && run.refused) out->err = DUN_E_STATE_FULL;
     /* A request that is recorded without a position counts as refused. */
-    out->seq = out->err != DUN_OK ? 0 : run.found ? SESSION_FOUND : SESSION_DONE;
+    out->seq = out->err != DUN_OK ? 0 : run.result;
     out->epoch = out->err == DUN_OK ? g->epoch : 0;
 }

@@ -18,8 +18,12 @@ enum {
     SESSION_MEMBERS_MAX = 1024          /* likewise */
 };
 
-/* The seq in the result of commands. With FOUND, an ATTACH has resumed a session, or a REMOVE has ended one. */
-enum { SESSION_DONE = 1, SESSION_FOUND };
+/* The seq in the result of commands. */
+enum {
+    SESSION_DONE = 1,
+    SESSION_FOUND, /* an ATTACH has resumed a session, or a REMOVE has ended one */
+    SESSION_IN_USE /* an ATTACH with SESSION_IF_FREE has done nothing */
+};
 
 /* The numbers are in logs and files. */
 enum session_entry_type {
@@ -52,9 +56,10 @@ enum session_flag {
     SESSION_NEW_EXPIRY = 1 << 1, /* DETACH: `expiry_s` counts */
     SESSION_CLEAN = 1 << 2,      /* ATTACH: an earlier session ends */
     SESSION_OWES_VALUES =
-        1 << 3,                /* SUBSCRIBE, SAVE: retained messages are yet to be acknowledged */
-    SESSION_RETURNS = 1 << 4,  /* SAVE_SLOT: its holder gives it back */
-    SESSION_NEW_EPOCH = 1 << 5 /* RESUMED: messages may be lost since its last connection began */
+        1 << 3,                 /* SUBSCRIBE, SAVE: retained messages are yet to be acknowledged */
+    SESSION_RETURNS = 1 << 4,   /* SAVE_SLOT: its holder gives it back */
+    SESSION_NEW_EPOCH = 1 << 5, /* RESUMED: messages may be lost since its last connection began */
+    SESSION_IF_FREE = 1 << 6    /* ATTACH: it takes over no connection */
 };
 
 /* The fields mean the same as those of state.h. */

@@ -9,7 +9,7 @@ struct session_run {
     const struct store_fence *fence;
     struct dun_slice root;
     uint64_t clock_ms, epoch, head; /* of the group and its trees */
-    bool found;                     /* the result is SESSION_FOUND */
+    uint64_t result;                /* SESSION_DONE, or what a command has made of it */
     bool refused;                   /* a subscription had no room, but the others are made */
     struct dun_buf *publishes;      /* see sessions_apply() */
     /* Notices to one worker gather here, so that they take few messages. */

@@ -31,6 +31,7 @@ enum mqtt_state {
 /* The state that an idle connection does not need. It is allocated while any of it is set. */
 struct mqtt_work {
     const struct verdict *verdict; /* the backend's, while its CONNECT runs again */
+    struct dun_buf takeover;       /* the ATTACH for a second attempt; see connect.c */
     /* publish.c */
     struct dun_buf replies; /* that it is owed, in the order of its packets */
     uint32_t first_reply;   /* the tag of the first one in `replies` */

@@ -81,17 +81,21 @@ static void attach(struct mqtt_conn *c, const struct mqtt_connect *p, struct dun
     struct session *s = c->session;
     struct mqtt_worker *w = mqtt_worker_of(s->hub);
     struct dun_buf command = {0};
-    const struct session_entry e = {.type = SESSION_ATTACH,
-                                    .worker = w->id,
-                                    .flags = p->clean ? SESSION_CLEAN : 0,
-                                    .expiry_s = c->expiry_s,
-                                    .delay_s = p->will_delay_s,
-                                    .peer = dun_slice_str(s->hub->options->name),
-                                    .user = dun_blob_text(c->who.user),
-                                    .client = dun_blob_text(c->client),
-                                    .will = will};
+    struct session_entry e = {.type = SESSION_ATTACH,
+                              .worker = w->id,
+                              .flags = p->clean ? SESSION_CLEAN : 0,
+                              .expiry_s = c->expiry_s,
+                              .delay_s = p->will_delay_s,
+                              .peer = dun_slice_str(s->hub->options->name),
+                              .user = dun_blob_text(c->who.user),
+                              .client = dun_blob_text(c->client),
+                              .will = will};
     /* If the client has just said goodbye here, its old will must be gone before this takes over. */
     mqtt_worker_flush(w, false);
+    /* Its DISCONNECT may also be on its way through another worker. So only a second attempt takes over, which
+     * gives that one the time of a commit. */
+    session_entry_write(&mqtt_work(c)->takeover, &e);
+    e.flags |= SESSION_IF_FREE;
     session_entry_write(&command, &e);
     c->awaits_session = true;
     if (mqtt_conn_submit(c, 0, &command)) c->state = MQTT_ATTACHING;
@@ -139,6 +143,12 @@ static void accept_if_ready(struct mqtt_conn *c)
 void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r)
 {
     struct mqtt_problem problem;
+    if (r->err == DUN_OK && r->seq == SESSION_IN_USE) {
+        c->number = 0;
+        (void)mqtt_conn_submit(c, 0, &c->work->takeover);
+        return;
+    }
+    if (c->work != NULL) dun_buf_deinit(&c->work->takeover);
     if (r->err != DUN_OK && mqtt_is_refusal(r->err, &problem))
         mqtt_conn_refuse(c, dun_slice("", 0), problem);
     else if (r->err != DUN_OK || r->seq == 0)

@@ -295,6 +295,7 @@ static void deinit(struct session *s)
     mqtt_drop_window(c);
     mqtt_subs_deinit(c);
     if (c->work != NULL) {
+        dun_buf_deinit(&c->work->takeover);
         dun_buf_deinit(&c->work->replies);
         dun_u16_set_deinit(&c->work->unreleased);
         dun_free(c->work);
