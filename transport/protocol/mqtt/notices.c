@@ -157,6 +157,7 @@ static void deinit(struct session *s)
         dun_buf_deinit(&w->batches[i].commands);
     dun_buf_deinit(&w->commands);
     dun_map_deinit(&w->conns);
+    dun_map_deinit(&w->subs);
     dun_map_deinit(&w->unacknowledged);
     dun_free(w);
 }

@@ -11,6 +11,7 @@
 #include "transport/protocol/mqtt/worker.h"
 
 struct mqtt_sub {
+    struct dun_map_node node; /* in the worker's `subs`; see subs.c */
     struct dun_list_node in_conn;
     struct dun_list_node in_queue;  /* in mqtt_work.unplaced, .failed or .blocked */
     struct sub *cursor;             /* NULL: it is to be placed; see also (2) of conn.h */

@@ -86,12 +86,27 @@ struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice f
 
 /* ---- subscriptions ---- */
 
-struct mqtt_sub *mqtt_sub_find(struct mqtt_conn *c, struct dun_slice filter)
+static struct dun_map *table_of(const struct mqtt_conn *c)
 {
-    session_charge(c->session, c->sub_count);
-    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn)
-        if (dun_slice_eq(mqtt_sub_filter(ms), filter)) return ms;
-    return NULL;
+    return &mqtt_worker_of(c->session->hub)->subs;
+}
+
+/* The same filter has another hash in each connection, so a lookup need not compare connections. */
+static uint64_t hash_of(const struct mqtt_conn *c, struct dun_slice filter)
+{
+    return hub_hash(c->session->hub, filter) ^ c->node.hash;
+}
+
+static bool has_filter(const struct dun_map_node *node, const void *filter)
+{
+    return dun_slice_eq(mqtt_sub_filter(DUN_CONTAINER(node, struct mqtt_sub, node)),
+                        *(const struct dun_slice *)filter);
+}
+
+struct mqtt_sub *mqtt_sub_find(const struct mqtt_conn *c, struct dun_slice filter)
+{
+    return DUN_ITEM(dun_map_find(table_of(c), hash_of(c, filter), has_filter, &filter),
+                    struct mqtt_sub, node);
 }
 
 /* @id is 0 unless the store keeps it. */
@@ -101,6 +116,7 @@ static struct mqtt_sub *add_sub(struct mqtt_conn *c, struct dun_slice filter, ui
     ms->len = (uint16_t)filter.len;
     ms->salt = (uint16_t)store_fixed_hash(filter);
     memcpy(ms->filter, filter.data, filter.len);
+    dun_map_insert(table_of(c), &ms->node, hash_of(c, filter));
     if (is_share(filter))
         dun_list_prepend(&c->subs, &ms->in_conn);
     else
@@ -126,6 +142,7 @@ void mqtt_sub_remove(struct mqtt_conn *c, struct mqtt_sub *ms)
         c->stored_bytes -= session_sub_bytes(mqtt_sub_filter(ms));
         mqtt_position_destroy(ms->position);
     }
+    dun_map_remove(table_of(c), &ms->node);
     dun_list_remove(&ms->in_conn);
     dun_list_remove(&ms->in_queue);
     c->sub_count--;
@@ -211,7 +228,8 @@ void mqtt_sub_started(struct session *s, struct sub *cursor, const struct sub_st
     struct mqtt_conn *c = mqtt_conn(s);
     struct mqtt_sub *ms = mqtt_sub_of(cursor);
     if (st->delayed) session_wake(s);
-    if (st->err == DUN_E_IO) {
+    /* A barrier also times out if the worker is busy. A peer that is unready closes its clients by itself. */
+    if (st->err == DUN_E_IO || (st->err == DUN_E_UNREADY && s->hub->mode.serving)) {
         drop_cursor(c, ms);
     } else if (st->err == DUN_E_FULL) {
         refuse_sub(c, ms, (struct mqtt_problem){MQTT_QUOTA_EXCEEDED, BUDGET_REFUSAL});

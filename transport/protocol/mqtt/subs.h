@@ -30,7 +30,7 @@ struct mqtt_request {
     } at[];
 };
 
-struct mqtt_sub *mqtt_sub_find(struct mqtt_conn *c, struct dun_slice filter);
+struct mqtt_sub *mqtt_sub_find(const struct mqtt_conn *c, struct dun_slice filter);
 /* Returns a problem without a text if @filter may become a new subscription. */
 struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice filter);
 struct mqtt_sub *mqtt_sub_add(struct mqtt_conn *c, struct dun_slice filter);

@@ -141,7 +141,7 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
     if (ms->cursor != NULL && !sub_is_placing(ms->cursor)) sub_repeat_values(ms->cursor);
 }
 
-static bool names_pending_filter(struct mqtt_conn *c, struct mqtt_filters filters)
+static bool names_pending_filter(const struct mqtt_conn *c, struct mqtt_filters filters)
 {
     for (struct mqtt_filter f; mqtt_next_filter(&filters, &f);) {
         const struct mqtt_sub *ms = mqtt_sub_find(c, f.text);
@@ -151,7 +151,7 @@ static bool names_pending_filter(struct mqtt_conn *c, struct mqtt_filters filter
 }
 
 /* Several packets may wait for one read barrier. Large ones wait their turn, which spares the search. */
-static bool may_overlap(struct mqtt_conn *c, struct mqtt_filters filters)
+static bool may_overlap(const struct mqtt_conn *c, struct mqtt_filters filters)
 {
     uint32_t requests = 0;
     DUN_LIST_EACH (r, &c->work->requests, const struct mqtt_request, link)

@@ -16,6 +16,7 @@ struct mqtt_worker {
     bool missed;        /* it may have missed a notice */
     struct dun_buf notices;        /* of struct store_msg *, each with a reference */
     struct dun_map conns;          /* those that have logged in and not ended, by id */
+    struct dun_map subs;           /* of all connections */
     struct dun_map unacknowledged; /* deliveries; see deliver.c */
     struct dun_list unsaved;       /* positions; see position.h */
     uint32_t prompt_saves;         /* in this second */
