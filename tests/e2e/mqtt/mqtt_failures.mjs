@@ -42,6 +42,14 @@ async function comeOnline(peer, id, i) {
   return client;
 }
 
+/** Connects a few at a time, because a client that gives up on a slow CONNACK would cause a will of its own. */
+async function allOnline(peer, ids) {
+  const clients = [];
+  for (let first = 0; first < ids.length; first += 200)
+    clients.push(...(await Promise.all(ids.slice(first, first + 200).map((id, i) => comeOnline(peer, id, i)))));
+  return clients;
+}
+
 const secondsSince = (begun) => ((performance.now() - begun) / 1000).toFixed(1);
 
 story("a killed edge's wills arrive once each, although the primary dies while it publishes them", async () => {
@@ -50,7 +58,7 @@ story("a killed edge's wills arrive once each, although the primary dies while i
   const survivor = peers.find((peer) => peer !== primary);
   const watchers = [await watch(other), await watch(survivor)];
   const ids = range(pick(300, 400, 10_000)).map((i) => `d${i}`);
-  const clients = await Promise.all(ids.map((id, i) => comeOnline(doomed, id, i)));
+  const clients = await allOnline(doomed, ids);
   const bystander = await comeOnline(other, 'bystander');
   const [early, late] = [ids.slice(0, 20), ids.slice(20)];
 
@@ -65,7 +73,7 @@ story("a killed edge's wills arrive once each, although the primary dies while i
 
   // If a record had stayed behind, the next connection with its client id would publish the will again.
   await doomed.start().ready();
-  back.push(...(await Promise.all(late.map((id, i) => comeOnline(doomed, id, i)))));
+  back.push(...(await allOnline(doomed, late)));
   for (const watcher of watchers) {
     await watcher.catchUp();
     for (const id of ids) assert.deepEqual(watcher.of(id), ['online', 'offline', 'online'], id);
