@@ -135,16 +135,16 @@ conforms('members join and leave under load, and no message is lost or repeated'
     }
   }
   // What is on its way to a member that leaves goes to another one. So this member first stops taking messages.
-  function leave(member) {
+  function leave(member, round) {
     Object.assign(member, { acks: false, onMessage: () => {} });
-    return member.disconnect();
+    return round % 2 ? member.disconnect() : member.unsubscribe(filter);
   }
   async function churn() {
     for (let round = 0; round < pick(9, 9, 100); round++) {
       const member = await join(connect, peers[round % 3], filter, got);
       await until('the new member has work', 20_000, () => member.got.length > 0);
       members.push(member);
-      if (members.length > 3) await leave(members.shift());
+      if (members.length > 3) await leave(members.shift(), round);
     }
   }
   await Promise.all([load(), churn().finally(() => (isDone = true))]);

@@ -90,7 +90,9 @@ static void save_slots(struct mqtt_position *p, bool leaves, struct dun_buf *com
         fix_slot(p, slot);
         uint64_t seq = before[i] != 0 ? before[i] : slot->seq;
         bool returns = leaves || (slot->state == MQTT_SLOT_RECALLED && slot->unacknowledged == 0);
-        if (slot->state == MQTT_SLOT_FREE || (seq == slot->saved && !returns)) continue;
+        /* An UNSUBSCRIBE could overtake a return that is still queued, so leaving repeats that. */
+        if (slot->state == MQTT_SLOT_FREE && (!leaves || slot->lease == 0)) continue;
+        if (seq == slot->saved && !returns) continue;
         session_entry_write(commands,
                             &(struct session_entry){.type = SESSION_SAVE_SLOT,
                                                     .conn = p->conn,
