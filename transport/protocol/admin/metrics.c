@@ -210,7 +210,7 @@ static const struct prom_row metrics[] = {
      AT(store.state_bytes), PROM_ONE},
     {"store_state_bytes_max",
      "The value of store.state_memory. When last values and MQTT sessions take this much memory, "
-     "whatever would add or enlarge a value or a persistent session is refused.",
+     "whatever would enlarge them is refused.",
      AT(store.state_bytes_max), PROM_ONE},
     {"store_history_short",
      "1 while this peer drops messages from history before they expire, because it has reached "
