@@ -103,7 +103,7 @@ static void lend(struct session_run *run, struct session_share *share)
         if (rules_slot_waits_for_return(slot->holder != NULL)) {
             slot->is_recalled = true;
             tell_holder(run, SESSION_RECALLED, slot, i);
-        } else {
+        } else if (next != NULL) {
             slot->holder = next;
             slot->lease++;
             tell_holder(run, SESSION_LENT, slot, i);

@@ -72,7 +72,7 @@ struct session_record *session_of_conn(const struct session_table *t, uint64_t c
 
 struct session_record *session_add(struct session_table *t, struct session_key key, uint64_t conn)
 {
-    DUN_ASSERT(session_key_is_valid(key) && session_of_conn(t, conn) == NULL);
+    DUN_ASSERT(session_key_is_valid(key) && dun_map_get(&t->by_conn, conn) == NULL);
     struct session_record *r = dun_calloc(1, record_size(key));
     r->root_len = (uint8_t)key.root.len;
     r->user_len = (uint16_t)key.user.len;
