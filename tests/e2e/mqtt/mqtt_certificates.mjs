@@ -91,7 +91,7 @@ async function asksForCertificate(port, words = []) {
 }
 
 async function proxyPort(peer) {
-  return Number(/ mqtt_proxy=\S+:(\d+)/.exec(await peer.logged(/ listening /))[1]);
+  return Number(/ address=\S+:(\d+)/.exec(await peer.logged(/ mqtt_listener key=mqtt.proxy_protocol /))[1]);
 }
 
 story("a certificate's name is the user, and other clients log in as usual", async () => {

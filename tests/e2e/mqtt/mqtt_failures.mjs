@@ -224,7 +224,9 @@ story('a drain and a stop move MQTT clients, and each will comes once', async ()
     clients[i] = await comeOnline(to, id, i);
   }));
 
-  const [drain] = await Promise.all([succeeds([n1], 'drain', 'e1', '--rate', '200'), move(e2, 0x9c)]);
+  // The drain is refused until e1 has heard that e2 is ready.
+  const drain = await until('e1 is drained', 30_000, () => succeeds([n1], 'drain', 'e1', '--rate', '200'), { every: 200 });
+  await move(e2, 0x9c);
   assert.match(drain.stdout, /^Draining e1: 40 clients.*e1 is drained/s);
   const refused = await mqttSocket(e1);
   refused.send(refused.connectPacket());
