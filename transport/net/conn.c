@@ -247,6 +247,13 @@ static bool await_room(struct conn *c)
     return true;
 }
 
+/* A client that closes with unread output resets its connection. What it has sent before can still be read,
+ * and counts if its protocol lets clients close at once. */
+static bool outlives_reset(const struct session *s)
+{
+    return s->proto->client && s->proto->half_open && s->phase == SESSION_OPEN;
+}
+
 static void read_once(struct conn *c)
 {
     struct conns *cs = c->all;
@@ -260,6 +267,7 @@ static void read_once(struct conn *c)
     }
     dun_err e = c->stream.ops->read(&c->stream, cs->read, sizeof cs->read, &len);
     touch(c, had_begun);
+    if (e == DUN_E_IO && outlives_reset(s)) e = DUN_E_CLOSED;
     if (e == DUN_OK) {
         s->certified = c->stream.certified;
         session_receive(s, cs->read, len);
@@ -302,8 +310,12 @@ static bool write_all(struct conn *c)
             all += out[i].len;
         }
         if (c->stream.ops->writev(&c->stream, pieces, n, &len) != DUN_OK) {
-            close_conn(c);
-            return false;
+            if (!outlives_reset(s)) {
+                close_conn(c);
+                return false;
+            }
+            (void)shutdown(c->stream.fd, SHUT_RDWR); /* so the input ends, whatever the error was */
+            len = all;
         }
         session_out_consume(s, len);
         touch(c, true);

@@ -238,3 +238,22 @@ story('a drain and a stop move MQTT clients, and each will comes once', async ()
   await watcher.catchUp();
   for (const id of ids) assert.deepEqual(watcher.of(id), ['online', 'offline', 'online', 'offline', 'online'], id);
 });
+
+story('a client that resets its connection loses nothing that it has sent before', async () => {
+  const { peers: [n1] } = await startMqtt({ peers: 1, config: CONFIG });
+  const watcher = await watch(n1);
+  const texts = range(1500).map(String);
+  for (const [i, id] of ['hasty0', 'hasty1'].entries()) {
+    const client = await insistentClient(n1, device(id, i));
+    // The frozen peer finds all packets and the reset at once, and none of its PUBACKs can be written.
+    await n1.pause();
+    const publishes = texts.map((payload, k) => ({ cmd: 'publish', topic: statusOf(id), payload, qos: 1, messageId: k + 1 }));
+    client.send(...publishes, { cmd: 'disconnect' });
+    client.socket.resetAndDestroy();
+    await client.closed();
+    n1.resume();
+    await until(`${id} has left`, 30_000, async () => (await total([n1], 'dunlin_mqtt_clients')) === 1);
+    await watcher.catchUp();
+    assert.deepEqual(watcher.of(id), texts);
+  }
+});
