@@ -155,7 +155,7 @@ struct mqtt_connack {
     struct mqtt_problem problem;
     bool session_present;
     /* These are for MQTT 5 and a success. */
-    bool has_expiry, has_shares;
+    bool has_expiry;
     uint32_t expiry_s, packet_max;
     uint16_t receive_max, alias_max;
     struct dun_slice assigned_client; /* may be empty */

@@ -95,7 +95,6 @@ static void write_session_properties(struct dun_buf *b, const struct mqtt_connac
     if (c->assigned_client.len > 0)
         write_string_property(b, MQTT_PROP_ASSIGNED_CLIENT, c->assigned_client);
     if (c->alias_max > 0) write_number_property(b, MQTT_PROP_ALIAS_MAX, c->alias_max, 2);
-    if (!c->has_shares) write_number_property(b, MQTT_PROP_HAS_SHARES, 0, 1);
 }
 
 void mqtt_write_connack(struct dun_buf *b, enum mqtt_version version, const struct mqtt_connack *c)

@@ -119,7 +119,6 @@ static void accept_client(struct mqtt_conn *c)
         .session_present = c->is_resumed,
         .has_expiry = c->is_expiry_cut,
         .expiry_s = c->expiry_s,
-        .has_shares = true,
         .alias_max = MQTT_ALIASES_MAX,
         .packet_max = hub_max_message_size(s->hub->options),
         .receive_max = MQTT_RECEIVE_MAX,

@@ -14,13 +14,12 @@ static bool wrote(const char *notation)
 static void a_connack_of_version_5_omits_defaults(void **state)
 {
     (void)state;
-    struct mqtt_connack c = {.has_shares = true};
+    struct mqtt_connack c = {0};
     mqtt_write_connack(&out, MQTT_5, &c);
     assert_true(wrote("20 (00 00 ())"));
     c = (struct mqtt_connack){.session_present = true, .has_expiry = true};
     mqtt_write_connack(&out, MQTT_5, &c);
-    assert_true(wrote("20 (01 00 (11 00000000 2a 00))"));
-    c.has_shares = true;
+    assert_true(wrote("20 (01 00 (11 00000000))"));
     c.expiry_s = 0x01020304;
     c.receive_max = 1024;
     c.packet_max = 1 << 20;
