@@ -64,6 +64,7 @@ endforeach()
 dun_unit_tests(transport/presence dun_protocol)
 dun_unit_tests(transport/protocol dun_protocol)
 dun_unit_tests(transport/protocol/admin dun_protocol)
+dun_unit_tests(transport/protocol/mqtt dun_protocol)
 dun_unit_tests(transport/disk dun_disk)
 dun_unit_tests(transport/tls dun_tls)
 dun_unit_tests(transport/net dun_loop)
@@ -79,6 +80,14 @@ dun_unit_tests(transport/client dun_client)
 dun_unit_tests(cmd dun_args)
 if(TARGET unit_cmd_test_dunlin AND TARGET dunlin)
   add_dependencies(unit_cmd_test_dunlin dunlin dunlin-bench) # it runs what lies beside it
+endif()
+
+# These files are compiled a second time, with the mutations of their rules.h.
+if(TARGET unit_transport_protocol_mqtt_test_rules)
+  foreach(file position publish subs subscribe)
+    target_sources(unit_transport_protocol_mqtt_test_rules PRIVATE ${CMAKE_SOURCE_DIR}/transport/protocol/mqtt/${file}.c)
+  endforeach()
+  target_compile_definitions(unit_transport_protocol_mqtt_test_rules PRIVATE DUN_SIM_MUTATIONS)
 endif()
 
 target_sources(unit_cmd_test_import_toml PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlin/import/import_toml.c

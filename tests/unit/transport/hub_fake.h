@@ -205,6 +205,7 @@ static inline void fx_commit(struct fx *f)
     for (uint32_t i = 0; i < f->submit_count; i++) {
         struct store_result r = {0};
         struct store_msg *m = fx_apply(f, f->ops[i], &r);
+        if (r.derived_count != 0) hub_deliver(&f->hub, r.derived, r.derived_count);
         if (m != NULL) hub_deliver(&f->hub, &m, 1);
         store_msg_unref(m);
         struct node_reply reply = {.cookie = f->cookies[i],

@@ -1,6 +1,8 @@
 /* transport/protocol/mqtt/position.c: see the header. */
 #include "transport/protocol/mqtt/position.h"
 
+#include "transport/protocol/mqtt/rules.h"
+
 enum {
     /* A worker that has little to do saves at once, so that even a takeover repeats nothing. */
     PROMPT_SAVES_PER_SECOND = 64,
@@ -54,7 +56,8 @@ static struct session_entry present_entry(struct mqtt_position *p, enum session_
     return (struct session_entry){.type = type,
                                   .conn = p->conn,
                                   .id = p->id,
-                                  .seq = oldest != NULL ? oldest->before : p->sub->passed,
+                                  .seq = rules_position_waits(oldest != NULL) ? oldest->before
+                                                                              : p->sub->passed,
                                   .flags = owes_values ? SESSION_OWES_VALUES : 0};
 }
 

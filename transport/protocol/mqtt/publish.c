@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/publish.h"
 
 #include "transport/protocol/mqtt/message.h"
+#include "transport/protocol/mqtt/rules.h"
 
 enum {
     REPLIES_MAX = 1024, /* that wait for an earlier one; then the client is not read */
@@ -150,17 +151,18 @@ bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p)
 {
     struct dun_buf command = {0};
     bool known = c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id);
-    /* After the PUBCOMP, the client may use the identifier for a new message, at any peer. */
     bool commits = known && c->expiry_s != 0;
     if (reply_count(c->work) >= REPLIES_MAX || (commits && !mqtt_conn_may_submit(c))) return false;
     uint32_t tag = owe_reply(c, MQTT_PUBCOMP, p->id);
     (void)dun_u16_set_remove(&c->work->unreleased, p->id);
+    if (!commits || !rules_pubcomp_follows_commit()) {
+        settle(c, tag, (struct mqtt_problem){known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL});
+        tag = 0;
+    }
     if (commits) {
         session_entry_write(&command,
                             &(struct session_entry){.type = SESSION_RELEASE, .id = p->id});
         (void)mqtt_conn_submit(c, tag, &command);
-    } else {
-        settle(c, tag, (struct mqtt_problem){known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL});
     }
     return true;
 }

@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/subs.h"
 
 #include "transport/protocol/mqtt/deliver.h"
+#include "transport/protocol/mqtt/rules.h"
 
 enum { PLACING_MAX = DUN_CLIENT_COMMANDS_MAX / 4 /* cursors that wait for the hub at a time */ };
 
@@ -310,7 +311,7 @@ bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e)
 {
     bool is_allowed = true;
     DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
-        is_allowed = is_allowed && !has_lost_right(c, ms);
+        is_allowed = is_allowed && !(rules_resume_checks_rights() && has_lost_right(c, ms));
         ms->position->sent_to = e->sent_to;
         ms->position->resumed_at = e->seq;
         if (ms->position->is_shared || (ms->options & MQTT_OPTION_QOS) == 0) ms->passed = e->seq;

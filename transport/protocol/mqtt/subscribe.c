@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/subscribe.h"
 
 #include "transport/protocol/mqtt/message.h"
+#include "transport/protocol/mqtt/rules.h"
 
 enum { REQUESTS_MAX = 64 };
 
@@ -109,12 +110,13 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
                        const struct mqtt_filter *f, uint32_t identifier)
 {
     struct mqtt_sub *ms = mqtt_sub_find(c, f->text);
+    if (ms != NULL && !rules_subscribing_again_keeps_cursor()) {
+        mqtt_sub_remove(c, ms);
+        ms = NULL;
+    }
     bool is_new = ms == NULL;
     struct mqtt_problem problem = is_new ? mqtt_sub_check(c, f->text) : (struct mqtt_problem){0};
-    if (dun_slice_starts(f->text, SESSION_SHARE_PREFIX) && (f->options & MQTT_OPTION_NO_LOCAL) != 0)
-        problem =
-            (struct mqtt_problem){MQTT_PROTOCOL_ERROR, "a share cannot have the option No Local"};
-    if (problem.reason == MQTT_MALFORMED || problem.reason == MQTT_PROTOCOL_ERROR) {
+    if (problem.reason == MQTT_MALFORMED) {
         mqtt_conn_refuse(c, f->text, problem);
         return;
     }

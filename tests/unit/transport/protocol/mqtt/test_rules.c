@@ -1,0 +1,198 @@
+/* Claims of transport/protocol/mqtt/rules.h. Each story passes, and fails once its rule is broken. */
+#include "../../codec/mqtt_test.h"
+#include "../../hub_fixture.h"
+
+#include "transport/protocol/mqtt/mqtt.h"
+#include "transport/protocol/mqtt/rules.h"
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+int dun_mutation;
+
+#define CONNECT "10 ('MQTT' 04 00 0000 'lamp')" /* 3.1.1, with a persistent session */
+#define SUBSCRIBE "82 (0001 'a' 01)"
+
+static struct fx *f;
+static struct fx_client *clients[3];
+static size_t client_count;
+
+/* Does what the worker does, until nothing is left. Without @commits, the cluster decides nothing. */
+static void run(bool commits)
+{
+    for (int turn = 0; turn < 20; turn++) {
+        f->now_ms += 20;
+        fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
+        hub_barriers(&f->hub);
+        if (commits) fx_commit(f);
+        hub_pace(&f->hub);
+        for (size_t i = 0; i < client_count; i++) {
+            if (clients[i]->s.held) session_resume(&clients[i]->s);
+            fx_pull(clients[i]);
+        }
+    }
+}
+
+static void say(struct fx_client *c, const char *notation)
+{
+    struct dun_slice bytes = bytes_of(notation);
+    fx_feed(c, bytes.data, bytes.len);
+}
+
+/* Takes the next packet. A PUBLISH is compared without its identifier, which is returned. */
+static unsigned expect(struct fx_client *c, const char *notation)
+{
+    enum { ID_AT = 5 };
+    struct dun_slice bytes = bytes_of(notation);
+    unsigned id = 0;
+    assert_true(c->got.len >= bytes.len);
+    if (c->got.data[0] >> 4 == MQTT_PUBLISH) {
+        id = (unsigned)c->got.data[ID_AT] << 8 | c->got.data[ID_AT + 1];
+        memset(c->got.data + ID_AT, 0, 2);
+    }
+    assert_memory_equal(c->got.data, bytes.data, bytes.len);
+    dun_buf_drop_front(&c->got, bytes.len);
+    return id;
+}
+
+static void acknowledge(struct fx_client *c, unsigned id)
+{
+    fx_feed(c, (uint8_t[]){0x40, 2, (uint8_t)(id >> 8), (uint8_t)id}, 4);
+}
+
+/* A further connection takes the session over, so the old one cannot save anything in its DETACH. */
+static struct fx_client *connect_lamp(const char *connect, const char *connack)
+{
+    struct fx_client *c = clients[client_count++] = fx_client_of(f, &protocol_mqtt);
+    say(c, connect);
+    run(true);
+    expect(c, connack);
+    return c;
+}
+
+static struct fx_client *subscribed_lamp(void)
+{
+    struct fx_client *c = connect_lamp(CONNECT, "20 (00 00)");
+    say(c, SUBSCRIBE);
+    run(true);
+    expect(c, "90 (0001 01)");
+    return c;
+}
+
+static void a_position_is_saved_after_the_acknowledgement(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    fx_publish_many(f, "@t:a", 1, 2);
+    run(true);
+    acknowledge(c, expect(c, "32 ('a' 0000 31)"));
+    unsigned id = expect(c, "32 ('a' 0000 32)");
+    fx_time(f, 2000);
+    run(true);
+
+    c = connect_lamp(CONNECT, "20 (01 00)");
+    assert_int_equal(expect(c, "3a ('a' 0000 32)"), id);
+    assert_int_equal(c->got.len, 0);
+}
+
+static void pubcomp_follows_the_commit_of_the_release(void **state)
+{
+    (void)state;
+    struct fx_client *c = connect_lamp(CONNECT, "20 (00 00)");
+    say(c, "34 ('a' 0007 31)");
+    run(true);
+    expect(c, "50 (0007)");
+    say(c, "62 (0007)");
+    run(false);
+    assert_int_equal(c->got.len, 0);
+    run(true);
+    expect(c, "70 (0007)");
+}
+
+static void subscribing_again_loses_no_message(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    say(c, "e0 00");
+    run(true);
+    fx_publish_many(f, "@t:a", 1, 2);
+
+    /* As ESPHome does, it subscribes before it has read anything. */
+    c = connect_lamp(CONNECT SUBSCRIBE, "20 (01 00)");
+    expect(c, "90 (0001 01)");
+    expect(c, "32 ('a' 0000 31)");
+    expect(c, "32 ('a' 0000 32)");
+}
+
+static void a_lost_right_ends_the_session(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    say(c, "e0 00");
+    run(true);
+    fx_publish(f, "@t:a", "1");
+    f->options.insecure = false;
+
+    c = connect_lamp(CONNECT, "20 (00 00)");
+    assert_int_equal(c->got.len, 0);
+    assert_int_equal(c->s.phase, SESSION_OPEN);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    static const struct hub_namespace namespaces[] = {{.store = {"", 1000, 300000, 0}},
+                                                      {.store = {"@t", 1000, 300000, 0}}};
+    const struct store_namespace kept[] = {hub_namespace_store(&namespaces[0]),
+                                           hub_namespace_store(&namespaces[1])};
+    f = fx_create();
+    assert_int_equal(store_set_namespaces(f->store, kept, DUN_COUNT(kept)), DUN_OK);
+    f->keeps_ops = true;
+    f->options.anonymous_without_token = true;
+    f->options.namespaces = namespaces;
+    f->options.namespace_count = DUN_COUNT(namespaces);
+    f->options.mqtt = (struct mqtt_options){.namespace = "@t", .session_expiry_max_s = 3600};
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    while (client_count != 0)
+        fx_client_destroy(clients[--client_count]);
+    fx_destroy(f);
+    return 0;
+}
+
+/* In the order of enum mqtt_mutation. */
+static const struct CMUnitTest stories[] = {
+    cmocka_unit_test_setup_teardown(a_position_is_saved_after_the_acknowledgement, set_up,
+                                    tear_down),
+    cmocka_unit_test_setup_teardown(pubcomp_follows_the_commit_of_the_release, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(subscribing_again_loses_no_message, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_lost_right_ends_the_session, set_up, tear_down)};
+
+static bool story_finds_its_mutation(size_t index)
+{
+    const struct CMUnitTest one[] = {stories[index]};
+    int status;
+    (void)fflush(NULL);
+    pid_t child = fork();
+    if (child == 0) {
+        dun_mutation = MUTATION_SAVED_AT_SENDING + (int)index;
+        bool finds = DUN_MUTATE(dun_mutation) ? cmocka_run_group_tests(one, NULL, NULL) == 1 : true;
+        (void)fflush(NULL);
+        _exit(!finds);
+    }
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+}
+
+int main(void)
+{
+    int failures = cmocka_run_group_tests(stories, NULL, NULL);
+    for (size_t i = 0; i < DUN_COUNT(stories); i++) {
+        printf("With its rule broken, %s must fail.\n", stories[i].name);
+        failures += !story_finds_its_mutation(i);
+    }
+    return failures;
+}
