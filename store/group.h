@@ -42,7 +42,8 @@ struct store_group {
     uint64_t epoch;       /* the highest given to anything in the group */
     uint64_t epoch_floor; /* of the last EPOCH; holds for all channels without touching them */
     uint64_t clock_ms;    /* highest time of an applied operation */
-    uint64_t trimmed_ms;  /* the group's clock at the last store_trim(); local to this peer */
+    /* The group's clock at the last store_trim(), which sets it without the lock; local to this peer. */
+    _Atomic uint64_t trimmed_ms;
     struct dun_map channels;
     struct dun_list order; /* channels by last publish, longest idle first */
     struct store_sweep sweep;
