@@ -1,5 +1,5 @@
-// The clients of W11. The limit of open files holds for each process, so this program starts itself once for each
-// server's clients. Such a process checks every message, and writes its counts as JSON lines when they change.
+// The clients of W11 and W17. The limit of open files holds for each process, so this program starts itself once
+// for each server's clients. Such a process checks every message, and writes its counts as JSON lines when they change.
 
 package main
 
@@ -59,11 +59,11 @@ type ClientProcess struct {
 }
 
 // startClientProcess gives the process a low priority, because real clients take no time from the servers.
-func startClientProcess(addr string, firstUser, count int) *ClientProcess {
+func startClientProcess(work, addr string, firstUser, count int) *ClientProcess {
 	self, err := os.Executable()
 	must(err)
 	p := &ClientProcess{cmd: exec.Command("nice", "-n", "12", self, clientsCommand,
-		fmt.Sprintf("%s %d %d", addr, firstUser, count))}
+		fmt.Sprintf("%s %s %d %d", work, addr, firstUser, count))}
 	p.counts.Store(&ClientCounts{})
 	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=30")
 	p.cmd.Stderr = os.Stderr
@@ -175,17 +175,22 @@ func bindToOwnAddress(fd, user int) {
 
 // runClientProcess runs until the parent kills it. While nothing arrives, it does not wake up.
 func runClientProcess(arguments string) {
-	var addr string
+	var work, addr string
 	var count int
 	e, system := newEngine(), &System{proto: Centrifuge}
 	m := millionClients{engine: e}
-	_, err := fmt.Sscan(arguments, &addr, &m.firstUser, &count)
+	_, err := fmt.Sscan(arguments, &work, &addr, &m.firstUser, &count)
 	must(err)
 	m.subscriptions, m.completed = make([]uint8, count), make([]uint8, count)
 	e.onReply, e.onPub, e.onClosed = m.takeReply, m.takeMessage, m.takeEnd
 	e.beforeConnect = func(c *Conn) { bindToOwnAddress(c.fd, m.firstUser+c.idx) }
 	e.firstCommands = func(c *Conn) string {
 		return m.subscribeCommand(c, commonID) + "\n" + m.subscribeCommand(c, ownID)
+	}
+	connecting := connectingMax
+	if work == fleetWork {
+		system.proto, connecting = MQTT, handshakesMax
+		m.becomeFleet()
 	}
 	var reported ClientCounts
 	reportIsDue := false
@@ -198,7 +203,7 @@ func runClientProcess(arguments string) {
 		m.retries = nil
 	}
 	for opened := 0; ; e.poll(-1) {
-		for ; opened < min(count, m.counts.settled(0)+connectingMax); opened++ {
+		for ; opened < min(count, m.counts.settled(0)+connecting); opened++ {
 			e.dial(opened, system, addr, Sub{})
 		}
 		if !reportIsDue && m.counts != reported {

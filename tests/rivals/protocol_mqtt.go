@@ -1,21 +1,29 @@
-// As much of MQTT 3.1.1 as W10 needs: clean sessions, and QoS 0.
+// As much of MQTT 3.1.1 as the workloads need: QoS 0 and 1, and no keep-alive.
 
 package main
 
 import (
 	"encoding/binary"
 	"fmt"
+	"strings"
 )
 
 // The first bytes of packets.
 const (
 	mqttConnect   = 0x10
 	mqttConnAck   = 0x20
-	mqttRetained  = 0x31 // a PUBLISH with the flag RETAIN
+	mqttPublish   = 0x30
+	mqttPubAck    = 0x40
 	mqttSubscribe = 0x82
 	mqttSubAck    = 0x90
 	mqttPing      = 0xC0
 	mqttPong      = 0xD0
+)
+
+// The flags of PUBLISH and of CONNECT.
+const (
+	mqttRetain, mqttQoS1                          = 0x01, 0x02
+	mqttCleanSession, mqttRetainedWill, mqttLogin = 0x02, 0x2C, 0xC0 // the will has QoS 1
 )
 
 func mqttPacket(first byte, body []byte) []byte {
@@ -26,19 +34,67 @@ func mqttText(dst []byte, text string) []byte {
 	return append(binary.BigEndian.AppendUint16(dst, uint16(len(text))), text...)
 }
 
+// mqttTopic encodes the name of a channel, whose dots become levels.
+func mqttTopic(dst []byte, channel string) []byte {
+	return mqttText(dst, strings.ReplaceAll(channel, ".", "/"))
+}
+
+// connectPacket takes the client id, and then the fields that the flags announce.
+func connectPacket(flags byte, fields ...string) []byte {
+	const version = 4
+	body := append(mqttText(nil, "MQTT"), version, flags, 0, 0)
+	for _, field := range fields {
+		body = mqttText(body, field)
+	}
+	return mqttPacket(mqttConnect, body)
+}
+
+func subscribePacket(channel string, qos byte) []byte {
+	return mqttPacket(mqttSubscribe, append(mqttTopic([]byte{0, 1}, channel), qos))
+}
+
+// publishPacket has the packet identifier 2 if it needs one, since subscribePacket has 1.
+func publishPacket(flags byte, channel string, data []byte) []byte {
+	body := mqttTopic(nil, channel)
+	if flags&mqttQoS1 != 0 {
+		body = append(body, 0, 2)
+	}
+	return mqttPacket(mqttPublish|flags, append(body, data...))
+}
+
 // retainedPublish ends with a ping, whose response stands in for the acknowledgement that QoS 0 lacks.
 func retainedPublish(topic string, data []byte) []byte {
-	return append(mqttPacket(mqttRetained, append(mqttText(nil, topic), data...)), mqttPing, 0)
+	return append(publishPacket(mqttRetain, topic, data), mqttPing, 0)
 }
 
 func (e *Engine) greetMQTT(c *Conn) {
-	const version, cleanSession = 4, 2
-	head := append(mqttText(nil, "MQTT"), version, cleanSession, 0, 0) // no keep-alive
-	e.send(c, mqttPacket(mqttConnect, mqttText(head, fmt.Sprintf("bench%d", c.idx))))
 	c.state, c.repliesDue = stateGreeting, 1
+	var qos byte
+	switch {
+	case e.connectPacket != nil:
+		e.send(c, e.connectPacket(c))
+	case c.sub.Session != "":
+		qos = 1
+		e.send(c, connectPacket(0, c.sub.Session))
+	default:
+		e.send(c, connectPacket(mqttCleanSession, fmt.Sprintf("bench%d", c.fd)))
+	}
 	if c.sub.Channel != "" {
 		c.repliesDue = 2
-		e.send(c, mqttPacket(mqttSubscribe, append(mqttText([]byte{0, 1}, c.sub.Channel), 0)))
+		e.send(c, subscribePacket(c.sub.Channel, qos))
+	}
+}
+
+func (e *Engine) takePublishMQTT(c *Conn, first byte, body []byte) {
+	data := body[2+binary.BigEndian.Uint16(body):]
+	if first&mqttQoS1 != 0 {
+		e.send(c, []byte{mqttPubAck, 2, data[0], data[1]})
+		data = data[2:]
+	}
+	c.got++
+	e.pubs++
+	if e.onPub != nil {
+		e.onPub(c, data)
 	}
 }
 
@@ -51,13 +107,16 @@ func (e *Engine) takeMQTT(c *Conn, p []byte) int {
 		if n <= 0 || len(p) < size {
 			break
 		}
-		switch first := p[0]; {
-		case first == mqttRetained:
-			c.got++
-			e.pubs++
+		switch first, body, result := p[0], p[1+n:size], p[size-1]; {
+		case first&0xF0 == mqttPublish:
+			e.takePublishMQTT(c, first, body)
+		case first == mqttPubAck:
+			e.onReply(c, uint32(binary.BigEndian.Uint16(body)), true, nil)
 		case first == mqttPong:
 			e.onReply(c, 0, true, nil)
-		case (first == mqttConnAck || first == mqttSubAck) && p[size-1] == 0: // the last byte is the result
+		case first == mqttSubAck && c.state == stateReady: // a later subscription, which asks for QoS 1
+			e.onReply(c, 0, result == 1, body)
+		case first == mqttConnAck && result == 0, first == mqttSubAck && result <= 1:
 			if c.repliesDue--; c.repliesDue == 0 {
 				e.nowReady(c, nil)
 			}

@@ -10,8 +10,8 @@ from comparison import Comparison, Result, compare
 from previous import previous_table
 from runs import Run, read_runs, read_setup, with_build
 from summary import summary
-from tables import comparison_table, outage_rows, outage_table
-from targets import IN_MANUAL, OTHERS, TARGETS
+from tables import comparison_table, outage_rows, outage_table, session_table
+from targets import FLEET, IN_MANUAL, OTHERS, TARGETS
 
 README = Path(__file__).resolve().with_name("README.md")
 MANUAL = README.parents[2] / "docs/reference"
@@ -73,11 +73,12 @@ def manual_parts(results: list[Result], outages: str) -> list[str]:
     ]
 
 
-def readme_parts(targets: list[Result], others: list[Result]) -> list[str]:
+def readme_parts(targets: list[Result], others: list[Result], sessions: str) -> list[str]:
     return [
         comparison_table(targets, in_manual=IN_MANUAL),
         "The project has set no target for the following comparisons:",
         comparison_table([result for result in others if result.comparison not in IN_MANUAL]),
+        sessions,
     ]
 
 
@@ -91,7 +92,8 @@ def write_manual(docs: Path, setup: dict[str, str], runs: list[Run]) -> None:
         sys.exit(f"scripts/rivals: wrote nothing, because rows of {', '.join(sorted(lacking))} failed or are missing")
     check_marks(docs)
     source = paragraph(provenance(setup, len(runs)))
-    chosen, rest = manual_parts(targets + others, outage_table(runs)), readme_parts(targets, others)
+    chosen = manual_parts(targets + others, outage_table(runs))
+    rest = readme_parts(targets, others, session_table(runs))
     print()
     if docs.resolve() == MANUAL:
         write_between_marks(docs / PAGE, [source, *chosen])
@@ -106,8 +108,8 @@ def print_report(setup: dict[str, str], runs: list[Run]) -> None:
     print(f"\n== Commit {setup['commit']}")
     if len(runs) > 1:  # a single run has just printed these rows
         print(f"\nMedians of {len(runs)} runs\n{summary(runs)}")
-    tables = [comparison_table(results) for group in (TARGETS, OTHERS) if (results := measured(group, runs))]
-    for part in filter(None, (*tables, outage_table(runs), provenance(setup, len(runs)))):
+    tables = [comparison_table(results) for group in ([*TARGETS, FLEET], OTHERS) if (results := measured(group, runs))]
+    for part in filter(None, (*tables, outage_table(runs), session_table(runs), provenance(setup, len(runs)))):
         print(f"\n{part}")
 
 

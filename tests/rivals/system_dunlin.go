@@ -20,6 +20,8 @@ type Dunlin struct {
 	sync    string // store.sync of a data directory; empty: in memory
 	workers int    // 0: the default
 	million bool   // it has the settings of W11
+	mqtt    bool   // its clients speak MQTT
+	fleet   bool   // it has the users of W17, and the default limits
 }
 
 func (d Dunlin) name() string {
@@ -31,6 +33,17 @@ func (d Dunlin) name() string {
 		name += "+key"
 	}
 	return strings.TrimSpace(name + " " + d.sync)
+}
+
+func (d Dunlin) addMQTT(s *System, settings map[string]any) {
+	mqtt, tree := map[string]any{"namespace": "@mqtt"}, map[string]any{"name": "@mqtt"}
+	settings["mqtt"], settings["namespaces"] = mqtt, []any{tree}
+	if d.fleet {
+		mqtt["users_file"] = s.file("users.yaml", fleetUsers())
+		delete(settings, "client")
+	} else if d.sync != "" { // like its rivals, it must keep all messages for an absent subscriber
+		tree["history_size"], settings["store"] = 100_000, map[string]any{"max_memory": "2GiB"}
+	}
 }
 
 func (d Dunlin) settings(s *System) string {
@@ -59,6 +72,9 @@ func (d Dunlin) settings(s *System) string {
 				"new_channels_per_minute": noLimit})
 		}
 	}
+	if d.mqtt {
+		d.addMQTT(s, settings)
+	}
 	if d.key {
 		key, err := exec.Command(filepath.Join(options.dunlin, "dunlin"), "keygen").Output()
 		must(err)
@@ -75,6 +91,9 @@ func (d Dunlin) settings(s *System) string {
 
 func (d Dunlin) system() *System {
 	s := &System{name: d.name(), proto: Centrifuge}
+	if d.mqtt {
+		s.proto = MQTT
+	}
 	settings := d.settings(s)
 	var voters, join []string
 	for i := range d.voters {
@@ -97,11 +116,16 @@ func (d Dunlin) system() *System {
 		if isVoter && d.sync != "" {
 			args = append(args, "--set", "store.dir="+s.dir("dunlin-"+name), "--set", "store.sync="+d.sync)
 		}
+		ready := s.servesHTTP(addr, "/readyz")
+		if d.mqtt {
+			addr = loopback(portMQTT + i)
+			args = append(args, "--set", "mqtt.listen="+addr)
+		}
 		if !isVoter || d.edges == 0 {
 			s.addrs = append(s.addrs, addr)
 		}
 		args = append(args, strings.Fields(os.Getenv("DUN_RIVALS_ARGS"))...)
-		s.add("dunlin-"+name, s.servesHTTP(addr, "/readyz"), args...)
+		s.add("dunlin-"+name, ready, args...)
 	}
 	return s
 }

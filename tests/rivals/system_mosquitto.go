@@ -6,7 +6,7 @@ import "fmt"
 
 const portMosquitto = portReference + 50
 
-// mosquitto is one broker that keeps its retained messages in memory. With its default limit on a client's
+// mosquitto is one broker that keeps its messages in memory. With its default limit on a client's
 // queue, it would drop most of them. It must not change its user, or it would outlive this program.
 func mosquitto() *System {
 	addr := loopback(portMosquitto)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // natsCore is one server with WebSocket clients. It keeps no history and acknowledges nothing.
@@ -14,6 +15,20 @@ func natsCore() *System { return natsSystem("nats1", 1, NatsWS, "") }
 // jetStream is three servers with TCP clients. With a sync_interval, they keep streams in files.
 func jetStream(name, syncInterval string) *System {
 	return natsSystem(strings.TrimSpace("jetstream3 "+name), 3, NatsTCP, syncInterval)
+}
+
+// natsMQTT is three servers with MQTT clients. Its streams are always files, which it syncs at its default interval.
+func natsMQTT() *System { return natsSystem("nats3", 3, MQTT, "") }
+
+// servesMQTT connects, because the first client at a server makes it create or look up the streams.
+func (s *System) servesMQTT(addr string) func() bool {
+	return func() bool {
+		e := newEngine()
+		defer e.destroy()
+		e.dial(0, s, addr, Sub{})
+		e.run(10*time.Second, func() bool { return e.ready+e.closed > 0 })
+		return e.ready > 0
+	}
 }
 
 func natsSystem(name string, servers int, proto Proto, syncInterval string) *System {
@@ -40,9 +55,16 @@ func natsSystem(name string, servers int, proto Proto, syncInterval string) *Sys
 		if proto == NatsWS {
 			addr = loopback(websocket + i)
 		}
+		ready := acceptsTCP(addr)
+		if proto == MQTT {
+			addr = loopback(portMQTT + i)
+			ready = s.servesMQTT(addr)
+			// With the default ack_wait of 30 s, W16 would count a message as lost that is only late.
+			settings += fmt.Sprintf("mqtt { listen: %q, stream_replicas: 3, consumer_replicas: 3, ack_wait: 5s }\n",
+				addr)
+		}
 		s.addrs = append(s.addrs, addr)
-		s.add(server, acceptsTCP(addr), filepath.Join(options.bin, "nats-server"),
-			"-c", s.file(server+".conf", settings))
+		s.add(server, ready, filepath.Join(options.bin, "nats-server"), "-c", s.file(server+".conf", settings))
 	}
 	return s
 }

@@ -17,10 +17,12 @@ NAMES = [
     (r"centrifugo1 ", "Centrifugo, "),
     (r"centrifugo1", "Centrifugo"),
     (r"nats1", "core NATS"),
+    (r"nats3", "NATS, three servers"),
     (r"mosquitto", "Mosquitto"),
     (r"bun ", "Bun, "),
     (r"bun", "Bun"),
     (r"dunlin\S+ always", "Dunlin, `always`"),
+    (r"dunlin\S+ background", "Dunlin, `background`"),
     (r"dunlin\S+", "Dunlin, memory"),
 ]
 
@@ -64,7 +66,7 @@ def result_cells(result: Result) -> list[str]:
 
 def target_cell(result: Result) -> str:
     c = result.comparison
-    return f"{'≤' if c.lower_is_better else '≥'} {c.target:g}, {'met' if result.meets_target else 'missed'}"
+    return f"{'≤' if c.lower_is_better else '≥'} {c.target:,g}, {'met' if result.meets_target else 'missed'}"
 
 
 def comparison_table(results: list[Result], targets: bool = True, in_manual: Container[Comparison] = ()) -> str:
@@ -102,4 +104,16 @@ def outage_table(runs: list[Run]) -> str:
     head = ["system, with 100 clients (W8)", "process that gets `kill -9`", "median pause in delivery, ms",
             "longest pause, ms", "clients disconnected", "clients told of a gap", "number of kills",
             "deliveries lost in all kills", "deliveries repeated in all kills"]
+    return markdown(head, table) if table else ""
+
+
+def session_table(runs: list[Run]) -> str:
+    systems: dict[str, list[Row]] = defaultdict(list)
+    for row in (row for run in runs for row in run if row["work"] == "W16" and "rounds" in row):
+        systems[row["system"]].append(row)
+    table = [[system_name(system), figure(max(row["longest_pause_ms"] for row in rows)),
+              *(f"{sum(row[key] for row in rows):,}" for key in ("rounds", "lost", "repeated", "out_of_order"))]
+             for system, rows in systems.items()]
+    head = ["system, with a persistent MQTT subscriber (W16)", "longest pause, ms", "number of kills",
+            "messages lost in all kills", "repeated", "out of order"]
     return markdown(head, table) if table else ""

@@ -2,9 +2,9 @@
 
 from comparison import Comparison
 
-MEMORY, ALWAYS = "memory", "`always`"
+MEMORY, BACKGROUND, ALWAYS = "memory", "`background`", "`always`"
 BUN, CENTRIFUGO, WITH_REDIS = ("bun",), ("centrifugo",), ("centrifugo2+redis",)
-NATS = ("nats1",)
+NATS, NATS_CLUSTER, MOSQUITTO = ("nats1",), ("nats3",), ("mosquitto",)
 Goals = dict[int, float | None]  # the target for each load
 
 
@@ -45,13 +45,28 @@ def handshakes(title: str, metric: str) -> list[Comparison]:
 
 
 def last_values(title: str, metric: str) -> Comparison:
-    return Comparison("W10", title, MEMORY, "100,000 values", metric, "dunlin1", ("mosquitto",), lower_is_better=True,
+    return Comparison("W10", title, MEMORY, "100,000 values", metric, "dunlin1", MOSQUITTO, lower_is_better=True,
                       unit="ms")
 
 
 def failover(statistic: str, metric: str) -> Comparison:
     return Comparison("W5", f"{statistic} pause of publishing after a voter is killed", MEMORY, "three voters", metric,
                       "dunlin3", (), lower_is_better=True, unit="ms")
+
+
+def mqtt_publishes(rivals: tuple[str, ...], target: float | None) -> Comparison:
+    return Comparison("W13", "Replicated MQTT publishes with QoS 1 per CPU-second", BACKGROUND, "64 in flight",
+                      "acked_cpu_s", "dunlin3+key background", rivals, target=target)
+
+
+def mqtt_fanout(load: str, ours: str, rivals: tuple[str, ...], target: float | None) -> Comparison:
+    return Comparison("W14", "MQTT deliveries per CPU-second, to 1,000 subscribers, 16 in flight", MEMORY, load,
+                      "deliv_cpu_s", ours, rivals, target=target)
+
+
+def mqtt_idle(load: str, topics: int) -> Comparison:
+    return Comparison("W15", "Memory of an idle MQTT client, over three voters", MEMORY, load, "rss_bytes_conn",
+                      "dunlin3+key", MOSQUITTO, {"channels": topics}, 1.5, lower_is_better=True, unit="bytes")
 
 
 PER_CPU = "Replicated publishes per CPU-second"
@@ -75,7 +90,19 @@ TARGETS = [
     idle_tls(BUN + CENTRIFUGO, 1),
     Comparison("W9", "CPU-seconds to start, per GiB read from the data directory", ALWAYS, "one peer", "cpu_s_gib",
                "dunlin1 always", (), target=1.5, lower_is_better=True),
+    mqtt_publishes(NATS_CLUSTER, 3),
+    mqtt_fanout("one voter", "dunlin1", MOSQUITTO, 2),
+    mqtt_idle("one topic", 1),
+    mqtt_idle("a topic each", 10000),
+    # A loss fails Dunlin's row, so a result here also means that nothing was lost.
+    Comparison("W16", "Longest pause of an MQTT session whose peer is killed, without a loss", BACKGROUND,
+               "three voters", "longest_pause_ms", "dunlin3+key background", (), target=1000, lower_is_better=True,
+               unit="ms"),
 ]
+
+# The manual's run leaves this workload out, so its target is only printed.
+FLEET = Comparison("W17", "Time until a fleet of MQTT devices is online", ALWAYS, "100,000 devices", "seconds",
+                   "dunlin3+edges+key always", (), {"clients": 100000}, 60, lower_is_better=True, unit="s")
 
 OTHERS = [
     *publishes(PER_CPU, "acked_cpu_s", "always", dict.fromkeys((1, 64, 256))),
@@ -90,6 +117,9 @@ OTHERS = [
     *handshakes("TLS handshakes per CPU-second", "conns_cpu_s"),
     failover("Median", "gap_p50_ms"),
     failover("Longest", "gap_p99_ms"),
+    mqtt_publishes(MOSQUITTO, None),
+    mqtt_fanout("three voters", "dunlin3+key", MOSQUITTO, None),
+    mqtt_fanout("three voters", "dunlin3+key", NATS_CLUSTER, None),
 ]
 
 
@@ -105,7 +135,7 @@ IN_MANUAL = [
     row("W2d", "acked_s", ALWAYS, "64 in flight"),
     row("W2d", "p50_us", ALWAYS, "1 in flight"),
     row("W2d", "acked_cpu_s", ALWAYS, "64 in flight"),
-    row("W2d", "acked_cpu_s", "`background`", "64 in flight"),
+    row("W2d", "acked_cpu_s", BACKGROUND, "64 in flight"),
     row("W2", "acked_cpu_s", MEMORY, "64 in flight"),
     row("W7", "deliv_cpu_s", ALWAYS, "not batched"),
     row("W7", "deliv_cpu_s", MEMORY, "not batched"),

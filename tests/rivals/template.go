@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 )
 
@@ -45,7 +46,11 @@ func template(proto Proto, publisher int, channel string, data []byte, ack bool)
 		t.b = frame(nil, b)
 		t.idAt = bytes.Index(t.b, []byte("100000000"))
 	case MQTT:
-		t.b, t.idAt = retainedPublish(channel, data), -1
+		t.b, t.idAt = publishPacket(0, channel, data), -1
+		if ack {
+			t.b = publishPacket(mqttQoS1, channel, data)
+			t.idAt = len(t.b) - len(data) - 2
+		}
 	default:
 		reply := ""
 		if ack {
@@ -103,7 +108,11 @@ func deviceTemplates(s *System, tree string, n int) []Template {
 	data := payload(messageBytes, false)
 	out := make([]Template, n)
 	for i := range out {
-		out[i] = template(s.proto, firstPublisher, deviceChannel(s, tree, fmt.Sprint(i)), data, false)
+		channel := deviceChannel(s, tree, fmt.Sprint(i))
+		out[i] = template(s.proto, firstPublisher, channel, data, false)
+		if s.proto == MQTT && tree == valueTree {
+			out[i].b = retainedPublish(channel, data)
+		}
 	}
 	return out
 }
@@ -119,7 +128,9 @@ func putDigits(b []byte, v uint64) {
 func (e *Engine) publish(c *Conn, t *Template, id uint32, at int64) {
 	k := len(c.out)
 	c.out = append(c.out, t.b...)
-	if t.idAt >= 0 {
+	if t.idAt >= 0 && c.proto == MQTT {
+		binary.BigEndian.PutUint16(c.out[k+t.idAt:], uint16(id))
+	} else if t.idAt >= 0 {
 		putDigits(c.out[k+t.idAt:k+t.idAt+9], uint64(id))
 	}
 	if t.hasTime {

@@ -14,6 +14,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,14 +47,17 @@ var millionSteps = [...]struct {
 
 var errNoMemory = fmt.Errorf("less than %d MiB of memory was left; lower --clients", memoryReserveMiB)
 
+func millionSize() int { return cmp.Or(options.clients, 1_000_000) }
+
 func clientsPerEdge() int {
 	var files syscall.Rlimit
 	must(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
 	return int(min(files.Max, 20_000) * 9 / 10)
 }
 
-// millionRun is W11 in progress at one system.
+// millionRun is W11 or W17 in progress at one system.
 type millionRun struct {
+	work         string
 	system       *System
 	clients      int
 	store, edges []*Server
@@ -75,12 +79,12 @@ func (m *millionRun) counts() *ClientCounts {
 	return &sum
 }
 
-// connectMore fills the edges one after the other, two at a time.
+// connectMore fills the edges one after the other, two at a time. A fleet comes to all at once.
 func (m *millionRun) connectMore(settled int) {
 	before := func(edge int) int { return edge * m.clients / len(m.edges) }
-	for i := len(m.processes); i < len(m.edges) && settled >= before(i-1); i++ {
+	for i := len(m.processes); i < len(m.edges) && (m.work == fleetWork || settled >= before(i-1)); i++ {
 		m.processes = append(m.processes,
-			startClientProcess(m.system.addrs[i], firstMillionUser+before(i), before(i+1)-before(i)))
+			startClientProcess(m.work, m.system.addrs[i], firstMillionUser+before(i), before(i+1)-before(i)))
 	}
 }
 
@@ -172,7 +176,7 @@ func (m *millionRun) addChecks(r *Row, step int, backend *MillionBackend) {
 
 // runStep returns false if no further step makes sense.
 func (m *millionRun) runStep(step int, isLast bool) bool {
-	r := row("W11").text("system", m.system.name).count("clients", m.clients).text("step", millionSteps[step].name)
+	r := row(m.work).text("system", m.system.name).count("clients", m.clients).text("step", millionSteps[step].name)
 	secondsBefore, _ := m.usage()
 	began := time.Now()
 	if millionSteps[step].kill {
@@ -223,23 +227,29 @@ func (m *millionRun) stop() {
 	m.system.stop()
 }
 
-func runMillion(setup func(edges int) *System, clients int) *millionRun {
+func runMillion(work string, setup func(edges int) *System, clients int) *millionRun {
 	defer func(usual string) { options.workDir = usual }(options.workDir)
-	dir, err := os.MkdirTemp(options.workDir, time.Now().Format("W11-0102-150405-"))
+	dir, err := os.MkdirTemp(options.workDir, work+time.Now().Format("-0102-150405-"))
 	must(err)
 	options.workDir = dir // the logs must hold only this run
 	edges := (clients-1)/clientsPerEdge() + 1
 	s := setup(edges)
 	fmt.Fprintf(os.Stderr, "\n%s with %d clients; the logs are in %s\n", s.name, clients, dir)
 	firstEdge := len(s.servers) - edges
-	m := &millionRun{system: s, clients: clients, store: s.servers[:firstEdge], edges: s.servers[firstEdge:],
-		apiAddrs: s.addrs}
+	m := &millionRun{work: work, system: s, clients: clients, store: s.servers[:firstEdge],
+		edges: s.servers[firstEdge:], apiAddrs: s.addrs}
 	s.start()
 	defer m.stop()
 	steps := 3 // Centrifugo has no voter to kill
 	if s.voterAddrs != nil {
 		steps, m.apiAddrs, m.logs = len(millionSteps), s.voterAddrs, newPeerLogs(s.servers)
 		m.logs.readEvents() // the start belongs to no step
+	}
+	if work == fleetWork {
+		if m.runStep(0, true) {
+			checkOnline(m.rows[0], s, clients)
+		}
+		return m
 	}
 	for step := range steps {
 		if !m.runStep(step, step == steps-1) {
@@ -252,14 +262,14 @@ func runMillion(setup func(edges int) *System, clients int) *millionRun {
 // runLargestThatFits estimates the size from a trial with one edge, and lowers it while memory runs short.
 func runLargestThatFits(setup func(edges int) *System, mib float64) *millionRun {
 	each := clientsPerEdge()
-	m := runMillion(setup, min(each, options.clients))
-	if options.clients <= each || slices.ContainsFunc(m.rows, (*Row).failed) {
+	m := runMillion("W11", setup, min(each, millionSize()))
+	if millionSize() <= each || slices.ContainsFunc(m.rows, (*Row).failed) {
 		return m
 	}
 	fitting := int((mib - memoryReserveMiB) / (m.peakMiB + float64(each)*kernelKiBPerClient/1024))
 	fmt.Fprintf(os.Stderr, "By this trial, %d clients fit into %.0f MiB.\n", fitting*each, mib)
-	for clients := min(fitting*each, options.clients); clients > each; clients = clients * 9 / 10 / each * each {
-		if larger := runMillion(setup, clients); !larger.outOfMemory {
+	for clients := min(fitting*each, millionSize()); clients > each; clients = clients * 9 / 10 / each * each {
+		if larger := runMillion("W11", setup, clients); !larger.outOfMemory {
 			return larger
 		}
 	}
@@ -275,7 +285,7 @@ func workMillion() {
 	}
 	mib := availableMiB() // read now, because the kernel takes a while to free a run's sockets
 	if wanted(&System{name: "dunlin3"}) {
-		for _, r := range runMillion(dunlin, options.clients).rows {
+		for _, r := range runMillion("W11", dunlin, millionSize()).rows {
 			emit(r)
 		}
 	}
