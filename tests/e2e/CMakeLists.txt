@@ -188,6 +188,7 @@ dun_e2e_test(proxy_protocol 200 GATE asan FULL tsan)
 
 # MQTT, by the statements of its standards.
 dun_e2e_test(mqtt 100)
+dun_e2e_test(mqtt_standards 30)
 dun_e2e_test(mqtt_connections 200 GATE asan FULL tsan)
 dun_e2e_test(mqtt_malformed 200 GATE asan)
 dun_e2e_test(mqtt_messages 200 FULL asan tsan)

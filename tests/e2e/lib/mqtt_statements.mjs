@@ -7,7 +7,8 @@ const NAMES = { 4: '3.1.1', 5: '5' };
 let runs = 0;
 
 /** A story that runs @check for MQTT 3.1.1 and 5 side by side. The two standards number their statements
- *  differently, so @in311 and @in5 list them for each. Null leaves a version out.
+ *  differently, so @in311 and @in5 list them for each. Null leaves a version out. mqtt_standards.mjs reads these two
+ *  from the source, so they must be literals.
  *  @check gets the `version`, a first topic level `t` of its own, and `connect` and `open`, which are mqttClient()
  *  and mqttSocket() for that version. Their connections end with the story. */
 export function conforms(title, in311, in5, check) {
@@ -58,7 +59,9 @@ export async function messagesUntilNow(subscriber, publisher, topic) {
 export async function endsWith(client, ...codes) {
   const rest = await client.closed();
   assert.deepEqual(rest.map((packet) => packet.cmd), client.version === 5 ? ['disconnect'] : []);
-  if (client.version === 5) assert.ok(codes.includes(rest[0].reasonCode), `reason 0x${rest[0].reasonCode.toString(16)}`);
+  if (client.version !== 5) return;
+  assert.ok(codes.includes(rest[0].reasonCode), `reason 0x${rest[0].reasonCode.toString(16)}`);
+  assert.equal(rest[0].properties?.sessionExpiryInterval, undefined);
 }
 
 /** Joins bytes, arrays of bytes and Buffers. */

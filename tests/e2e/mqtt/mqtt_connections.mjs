@@ -25,12 +25,15 @@ conforms('CONNECT gets one CONNACK, and PINGREQ a PINGRESP',
   }
 });
 
-conforms('CONNACK withholds no feature, and tells the largest packet', null, 'MQTT-3.1.2-28 MQTT-3.2.2-9', async ({ connect }) => {
-  const { properties } = (await connect(n1)).connack;
+conforms('CONNACK withholds no feature, and tells the largest packet', null, 'MQTT-3.1.2-28 MQTT-4.12.0-6', async ({ connect }) => {
+  const client = await connect(n1);
+  const { properties } = client.connack;
   for (const name of ['retainAvailable', 'wildcardSubscriptionAvailable', 'subscriptionIdentifiersAvailable'])
     assert.notEqual(properties[name], false, name);
-  for (const name of ['maximumQoS', 'responseInformation', 'assignedClientIdentifier']) assert.equal(properties[name], undefined, name);
+  for (const name of ['maximumQoS', 'responseInformation', 'assignedClientIdentifier', 'authenticationMethod'])
+    assert.equal(properties[name], undefined, name);
   assert.ok(properties.maximumPacketSize >= 1 << 20, `${properties.maximumPacketSize}`);
+  assert.deepEqual(await client.disconnect(), []);
 });
 
 conforms('a CONNECT may arrive byte by byte', '', '', async ({ version, open }) => {
@@ -53,16 +56,24 @@ conforms('clients without an id get different ones', 'MQTT-3.1.3-6', 'MQTT-3.1.3
   await endsWith(clients[0], 0x8e);
 });
 
-conforms('an empty id needs a clean session', 'MQTT-3.1.3-8 MQTT-3.1.3-9 MQTT-3.2.2-4 MQTT-3.2.2-5', null, async ({ open }) => {
+conforms('an empty id needs a clean session', 'MQTT-3.1.3-7 MQTT-3.1.3-8 MQTT-3.2.2-4 MQTT-3.2.2-5', null, async ({ open }) => {
   const client = await open(n1);
   client.send(rawPacket(0x10, field('MQTT'), 4, 0, [0, 0], field('')));
   assert.deepEqual((await client.closed()).map((p) => [p.cmd, p.returnCode, p.sessionPresent]), [['connack', 2, false]]);
 });
 
-conforms('an unknown protocol level is refused', 'MQTT-3.1.2-2', null, async ({ open }) => {
+conforms('a client id may have 1,024 bytes, and no more', 'MQTT-3.1.3-9', 'MQTT-3.1.3-8 MQTT-3.2.2-8', async ({ version, t, connect, open }) => {
+  await connect(n1, { clientId: t.padEnd(1024, 'x') });
+  const client = await open(n1);
+  const { code } = await client.connect({ clientId: t.padEnd(1025, 'x') });
+  assert.deepEqual([code, await client.closed()], [version === 5 ? 0x85 : 2, []]);
+});
+
+// The server cannot know which form of CONNACK such a client reads, so it sends the older one.
+conforms('an unknown protocol level is refused', 'MQTT-3.1.2-2', 'MQTT-3.1.2-2', async ({ version, open }) => {
   for (const level of [2, 6]) {
-    const client = await open(n1);
-    client.send(rawPacket(0x10, field('MQTT'), level, 2, [0, 0], field('id')));
+    const client = await open(n1, { version: 4 });
+    client.send(rawPacket(0x10, field('MQTT'), level, 2, [0, 0], version === 5 ? sized() : [], field('id')));
     assert.deepEqual((await client.closed()).map((p) => [p.cmd, p.returnCode]), [['connack', 1]], `level ${level}`);
   }
 });
@@ -73,7 +84,16 @@ conforms('an authentication method is refused', null, 'MQTT-3.2.2-6 MQTT-3.2.2-7
   assert.deepEqual([connack.code, connack.sessionPresent, await client.closed()], [0x8c, false, []]);
 });
 
-conforms('a clean session inherits no subscription', 'MQTT-3.1.2-6', 'MQTT-3.1.2-4 MQTT-3.1.4-4', async ({ t, connect }) => {
+conforms('a reply that cannot fit the Maximum Packet Size ends the connection', null, 'MQTT-3.1.2-24', async ({ t, connect, open }) => {
+  const properties = { maximumPacketSize: 20 };
+  const nameless = await open(n1);
+  assert.deepEqual([(await nameless.connect({ clientId: '', properties })).code, await nameless.closed()], [0x95, []]);
+  const client = await connect(n1, { properties });
+  client.send({ cmd: 'subscribe', messageId: 1, subscriptions: Array.from({ length: 20 }, (_, i) => ({ topic: `${t}/${i}`, qos: 0 })) });
+  await endsWith(client, 0x95);
+});
+
+conforms('a clean session inherits no subscription', 'MQTT-3.1.2-6', 'MQTT-3.1.2-4', async ({ t, connect }) => {
   const first = await connect(n1, { clientId: t });
   await first.subscribe(`${t}/#`, { qos: 1 });
   first.drop();
@@ -223,7 +243,7 @@ conforms('a will has its properties', null, 'MQTT-3.1.3-10', async ({ t, connect
 });
 
 conforms('a new connection takes over at any peer, and "offline" never follows "online"',
-  'MQTT-3.1.4-2', 'MQTT-3.1.4-3', async ({ t, connect }) => {
+  'MQTT-3.1.4-2', 'MQTT-3.1.4-3 MQTT-3.14.2-1 MQTT-3.14.2-2 MQTT-3.14.4-1 MQTT-3.14.4-2', async ({ t, connect }) => {
   const watcher = await watch(connect, t);
   const wanted = [];
   let old;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { startBackend } from '../lib/backend.mjs';
 import { channelOf, startMqtt } from '../lib/mqtt.mjs';
-import { conforms, endsWith, textsUntilNow } from '../lib/mqtt_statements.mjs';
+import { conforms, endsWith, field, rawPacket, sized, textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { story } from '../lib/peers.mjs';
 import { inSeconds, jwt } from '../lib/raw.mjs';
 
@@ -48,6 +48,17 @@ conforms('a wrong, missing or unknown login is refused', 'MQTT-3.2.2-4 MQTT-3.2.
   for (const login of [{}, { username: 'anna' }, { ...as('anna'), username: 'Anna' }, ...wrong]) await refused(await open(n1), login);
 });
 
+conforms('the fields of a CONNECT are read in their order', 'MQTT-3.1.3-1', 'MQTT-3.1.3-1', async ({ version, t, connect, open }) => {
+  const admin = await watch(connect, `fleet/${t}/state`);
+  const client = await open(n1);
+  const properties = version === 5 ? sized() : [];
+  const rest = [`fleet/${t}/state`, 'will', 'fleet', users.fleet.password].map(field);
+  client.send(rawPacket(0x10, field('MQTT'), version, 0xc6, [0, 0], properties, field(t), properties, ...rest));
+  await client.take('connack');
+  client.drop();
+  assert.equal((await admin.take('publish')).text, 'will');
+});
+
 conforms('nothing of a refused client takes effect', 'MQTT-3.1.4-5', 'MQTT-3.1.4-6', async ({ t, connect, open }) => {
   const topic = `home/anna/${t}`;
   const admin = await watch(connect, topic);
@@ -65,7 +76,7 @@ conforms("one user's client id does not take over another's", '', '', async ({ t
   assert.equal(await anna.publish(`home/anna/${t}`, 'still here'), 0);
 });
 
-conforms('each filter is granted or refused by itself', 'MQTT-3.8.4-5 MQTT-3.9.3-1', 'MQTT-3.8.4-7 MQTT-3.9.3-1 MQTT-3.9.3-2', async ({ version, connect }) => {
+conforms('each filter is granted or refused by itself', 'MQTT-3.8.4-5 MQTT-3.9.3-1 MQTT-3.9.3-2', 'MQTT-3.8.4-7 MQTT-3.9.3-1 MQTT-3.9.3-2', async ({ version, connect }) => {
   const anna = await connect(n1, as('anna'));
   const no = FORBIDDEN[version];
   const codes = { '#': no, 'home/anna/#': 1, 'home/+/door': no, 'home/anna': 1, 'home/annabel': no, 'news/+': 1, 'news/#': no };
@@ -91,12 +102,39 @@ conforms('a forbidden message is neither published nor acknowledged as published
 });
 
 conforms('a refusal keeps its place among the acknowledgements, and has no reason string unless it is wanted',
-  null, 'MQTT-3.1.2-29 MQTT-4.6.0-2', async ({ t, connect }) => {
+  null, 'MQTT-3.1.2-29', async ({ t, connect }) => {
   const anna = await connect(n1, { ...as('anna'), properties: { requestProblemInformation: false } });
   anna.send(...['anna', 'bob', 'anna'].map((user, i) => ({ cmd: 'publish', topic: `home/${user}/${t}`, payload: 'x', qos: 1, messageId: i + 1 })));
   for (const [i, code] of [0, 0x87, 0].entries()) {
     const { messageId, reasonCode = 0, properties } = await anna.take('puback');
     assert.deepEqual([messageId, reasonCode, properties], [i + 1, code, undefined]);
+  }
+});
+
+conforms('a refusal explains itself only within the Maximum Packet Size', null,
+  'MQTT-3.2.2-19 MQTT-3.4.2-2 MQTT-3.5.2-2 MQTT-3.6.2-2 MQTT-3.7.2-2 MQTT-3.9.2-1 MQTT-3.11.2-1 MQTT-3.14.2-3', async ({ connect, open }) => {
+  for (const maximumPacketSize of [16, 1000]) {
+    const properties = { maximumPacketSize };
+    const replies = [await (await open(n1)).connect({ username: 'anna', password: 'wrong', properties })];
+    const anna = await connect(n1, { ...as('anna'), acks: false, properties });
+    const requests = {
+      puback: { cmd: 'publish', topic: 'forbidden', payload: '', qos: 1 },
+      pubrec: { cmd: 'publish', topic: 'forbidden', payload: '', qos: 2 },
+      pubrel: { cmd: 'pubrec' },
+      pubcomp: { cmd: 'pubrel' },
+      suback: { cmd: 'subscribe', subscriptions: [{ topic: 'forbidden', qos: 0 }] },
+      unsuback: { cmd: 'unsubscribe', unsubscriptions: ['unknown'] },
+      disconnect: anna.connectPacket(),
+    };
+    for (const [reply, request] of Object.entries(requests)) {
+      anna.send({ ...request, messageId: 1 });
+      replies.push(await anna.take(reply));
+    }
+    for (const { cmd, length, properties: told } of replies) {
+      assert.ok(length + 2 <= maximumPacketSize, `${cmd} has ${length + 2} bytes`);
+      assert.equal(told?.userProperties, undefined, cmd);
+    }
+    assert.equal(replies.some((reply) => reply.properties?.reasonString), maximumPacketSize === 1000);
   }
 });
 
@@ -151,7 +189,7 @@ conforms('the backend decides about other logins', '', '', async ({ version, t, 
   await refused(await open(b1), { username: 'dora', password: 'wrong' });
 });
 
-conforms('a failing backend closes without CONNACK, so that clients try again', 'MQTT-3.2.2-6', '', async ({ open }) => {
+conforms('a failing backend closes without CONNACK, so that clients try again', 'MQTT-3.2.2-6 MQTT-4.8.0-2', '', async ({ open }) => {
   const client = await open(b1);
   client.send(client.connectPacket({ username: 'broken', password: 'password-of-nobody' }));
   assert.deepEqual(await client.closed(), []);

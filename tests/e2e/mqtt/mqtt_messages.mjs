@@ -17,7 +17,7 @@ async function pair(connect, filter, options = {}, subscriberOptions = {}) {
 
 conforms('a message has the lower of the published and the granted QoS',
   'MQTT-2.3.1-5 MQTT-2.3.1-6 MQTT-3.3.4-1 MQTT-3.8.4-6 MQTT-4.3.1-1 MQTT-4.3.2-1',
-  'MQTT-2.2.1-2 MQTT-2.2.1-5 MQTT-3.3.4-1 MQTT-3.8.4-8 MQTT-4.3.1-1 MQTT-4.3.2-2 MQTT-4.3.2-4', async ({ t, connect }) => {
+  'MQTT-2.2.1-2 MQTT-2.2.1-5 MQTT-3.3.4-1 MQTT-3.8.4-8 MQTT-4.3.1-1 MQTT-4.3.2-2 MQTT-4.3.2-4 MQTT-4.3.3-2', async ({ t, connect }) => {
   for (const granted of [0, 1, 2]) {
     const [subscriber, publisher] = await pair(connect, `${t}/${granted}`, { qos: granted });
     for (const qos of [0, 1, 2]) {
@@ -62,25 +62,31 @@ conforms('an unknown PUBREL gets PUBCOMP', 'MQTT-4.3.3-2', 'MQTT-3.7.2-1 MQTT-4.
   assert.equal((await client.take('pubcomp', { messageId: 9 })).reasonCode, version === 5 ? 0x92 : undefined);
 });
 
+conforms('an unknown PUBREC gets PUBREL, and other unknown acknowledgements are ignored', '', 'MQTT-3.6.2-1', async ({ version, connect }) => {
+  const client = await connect(n1, { acks: false });
+  client.send(...['puback', 'pubcomp', 'pubrec'].map((cmd) => ({ cmd, messageId: 9 })));
+  assert.equal((await client.take('pubrel', { messageId: 9 })).reasonCode, version === 5 ? 0x92 : undefined);
+  assert.deepEqual(await client.disconnect(), []);
+});
+
 conforms('the server sends PUBREL after PUBREC, and gives each open message its own identifier',
-  'MQTT-2.3.1-4 MQTT-4.3.3-1', 'MQTT-2.2.1-4 MQTT-4.3.2-1 MQTT-4.3.3-1 MQTT-4.3.3-2 MQTT-4.3.3-4 MQTT-4.3.3-6', async ({ t, connect }) => {
+  'MQTT-2.3.1-4 MQTT-4.3.3-1 MQTT-4.6.0-4', 'MQTT-2.2.1-4 MQTT-4.3.2-1 MQTT-4.3.3-1 MQTT-4.3.3-4 MQTT-4.3.3-6', async ({ t, connect }) => {
   const [subscriber, publisher] = await pair(connect, t, { qos: 2 }, { acks: false });
   for (const text of numbers(10)) await publisher.publish(t, text, { qos: 1 + (text % 2) });
   const messages = await subscriber.messages(10);
   assert.equal(new Set(messages.map((m) => m.messageId)).size, 10);
   await subscriber.ping();
   assert.deepEqual(subscriber.inbox, []);
-  for (const { qos, messageId } of messages) {
-    subscriber.send({ cmd: qos === 1 ? 'puback' : 'pubrec', messageId });
-    if (qos === 1) continue;
-    await subscriber.take('pubrel', { messageId });
+  subscriber.send(...messages.reverse().map(({ qos, messageId }) => ({ cmd: qos === 1 ? 'puback' : 'pubrec', messageId })));
+  for (const { messageId } of messages.filter((m) => m.qos === 2)) {
+    assert.equal((await subscriber.take('pubrel')).messageId, messageId);
     subscriber.send({ cmd: 'pubcomp', messageId });
   }
   assert.deepEqual(await textsUntilNow(subscriber, publisher, t), []);
 });
 
 conforms('a burst keeps its order over all topics, and so do its acknowledgements',
-  'MQTT-4.6.0-2 MQTT-4.6.0-3 MQTT-4.6.0-5 MQTT-4.6.0-6', 'MQTT-4.6.0-2 MQTT-4.6.0-3 MQTT-4.6.0-5 MQTT-4.6.0-6', async ({ t, connect }) => {
+  'MQTT-4.6.0-2 MQTT-4.6.0-3 MQTT-4.6.0-5 MQTT-4.6.0-6', 'MQTT-4.6.0-5 MQTT-4.6.0-6', async ({ t, connect }) => {
   for (const qos of [0, 1, 2]) {
     const [subscriber, publisher] = await pair(connect, `${t}/${qos}/#`, { qos });
     const all = numbers(Math.min(pick(300, 1500, 10_000), (qos > 0 && publisher.connack.properties?.receiveMaximum) || Infinity));
@@ -130,6 +136,18 @@ conforms('filters match level by level, and byte by byte',
   for (const [i, [filter, wanted]] of Object.entries(filters).entries()) {
     const got = (await subscribers[i].messages(wanted.length + 1)).map((m) => (m.text === 'end' ? 'end' : m.topic));
     assert.deepEqual(got, [...wanted.map((topic) => `${t}/${topic}`), 'end'], filter);
+  }
+});
+
+conforms('a topic or filter may have 249 bytes, and no more', '', '', async ({ version, t, connect }) => {
+  const [subscriber, publisher] = await pair(connect, t.padEnd(249, 'x'));
+  await publisher.publish(t.padEnd(249, 'x'), 'fits');
+  assert.equal((await subscriber.take('publish')).text, 'fits');
+  for (const topic of [t.padEnd(250, 'x'), t.padEnd(65_535, 'x')]) {
+    const client = await connect(n1);
+    assert.deepEqual(await client.subscribe(topic), [version === 5 ? 0x8f : 0x80]);
+    if (version === 5) assert.equal(await client.publish(topic, 'x'), 0x90);
+    else await assert.rejects(client.publish(topic, 'x'), /closed before puback/);
   }
 });
 
@@ -188,12 +206,13 @@ conforms('subscribing again changes or removes the identifier', null, 'MQTT-3.8.
 });
 
 conforms('UNSUBSCRIBE removes exactly the filters that it names',
-  'MQTT-3.10.4-1 MQTT-3.10.4-2 MQTT-3.10.4-4 MQTT-3.10.4-5 MQTT-3.10.4-6',
-  'MQTT-3.10.4-1 MQTT-3.10.4-2 MQTT-3.10.4-4 MQTT-3.10.4-5 MQTT-3.10.4-6 MQTT-3.11.3-1 MQTT-3.11.3-2', async ({ version, t, connect }) => {
+  'MQTT-2.3.1-7 MQTT-3.10.4-1 MQTT-3.10.4-2 MQTT-3.10.4-4 MQTT-3.10.4-5 MQTT-3.10.4-6',
+  'MQTT-2.2.1-6 MQTT-3.10.4-1 MQTT-3.10.4-2 MQTT-3.10.4-4 MQTT-3.10.4-5 MQTT-3.10.4-6 MQTT-3.11.3-1 MQTT-3.11.3-2', async ({ version, t, connect }) => {
   const client = await connect(n1);
   await client.subscribe([`${t}/a`, `${t}/b/+`, `${t}/c`]);
   const codes = await client.unsubscribe([`${t}/a`, `${t}/#`, `${t}/b/+`, `${t}/a`]);
   assert.deepEqual(codes, version === 5 ? [0, 0x11, 0, 0x11] : undefined);
+  assert.deepEqual(await client.unsubscribe(`${t}/never`), version === 5 ? [0x11] : undefined);
   for (const topic of ['a', 'b/x', 'c']) await client.publish(`${t}/${topic}`, topic);
   assert.deepEqual(await textsUntilNow(client, client, `${t}/c`), ['c']);
 });
@@ -208,7 +227,7 @@ conforms('a delivery is completed after UNSUBSCRIBE', 'MQTT-3.10.4-3', 'MQTT-3.1
 });
 
 conforms('Receive Maximum holds back messages, and no other packet',
-  null, 'MQTT-3.3.4-9 MQTT-3.3.4-10 MQTT-4.4.0-2 MQTT-4.9.0-1 MQTT-4.9.0-2 MQTT-4.9.0-3', async ({ t, connect }) => {
+  null, 'MQTT-3.3.4-9 MQTT-3.3.4-10 MQTT-4.3.2-3 MQTT-4.3.3-3 MQTT-4.3.3-5 MQTT-4.4.0-2 MQTT-4.9.0-1 MQTT-4.9.0-2 MQTT-4.9.0-3', async ({ t, connect }) => {
   const [subscriber, publisher] = await pair(connect, t, { qos: 2 }, { acks: false, properties: { receiveMaximum: 2 } });
   const witness = (await pair(connect, t))[0];
   for (const [i, qos] of [1, 2, 2, 1, 1, 1].entries()) await publisher.publish(t, `${i}`, { qos });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
 import { startMqtt } from '../lib/mqtt.mjs';
 import { conforms, messagesUntilNow, textsUntilNow } from '../lib/mqtt_statements.mjs';
-import { sleep } from '../lib/wait.mjs';
+import { sleep, until } from '../lib/wait.mjs';
 
 const [n1, n2] = (await startMqtt()).peers;
 const retain = true;
@@ -101,7 +101,7 @@ conforms('No Local also hides what an earlier connection of the client has retai
 });
 
 conforms('a retained or waiting message expires, and the others lose the time that they waited',
-  null, 'MQTT-3.3.2-5 MQTT-3.3.2-6', async ({ t, connect }) => {
+  null, 'MQTT-3.3.2-5 MQTT-3.3.2-6 MQTT-4.3.3-7 MQTT-4.3.3-13', async ({ t, connect }) => {
   const [publisher, slow] = await Promise.all([connect(n1), connect(n2, { acks: false, properties: { receiveMaximum: 1 } })]);
   await slow.subscribe(`${t}/+`, { qos: 1 });
   await publisher.publish(`${t}/brief`, 'replaced', { retain });
@@ -109,7 +109,16 @@ conforms('a retained or waiting message expires, and the others lose the time th
   const began = performance.now();
   await publisher.publish(`${t}/brief`, 'brief', { retain, properties: { messageExpiryInterval: 1 } });
   await publisher.publish(`${t}/long`, 'long', { retain, properties: { messageExpiryInterval: 1000 } });
+  // An exchange with QoS 2 that has begun outlasts its message's expiry, in both directions.
+  const midway = await connect(n2, { acks: false });
+  await midway.subscribe(t, { qos: 2 });
+  const [incoming, outgoing] = await until('a message is delivered before it expires', 20_000, async () => {
+    midway.send({ cmd: 'publish', topic: t, payload: 'x', qos: 2, messageId: midway.nextId(), properties: { messageExpiryInterval: 1 } });
+    return [await midway.take('pubrec'), await midway.take('publish', { ms: 1000 })];
+  });
   await sleep(2100); // The passing of time is what this tests, and expiry counts in whole seconds.
+  midway.send({ cmd: 'pubrec', messageId: outgoing.messageId }, { cmd: 'pubrel', messageId: incoming.messageId });
+  for (const cmd of ['pubrel', 'pubcomp']) assert.equal((await midway.take(cmd)).reasonCode ?? 0, 0, cmd);
   slow.send({ cmd: 'puback', messageId });
   const waited = await slow.take('publish');
   const retained = await retainedFor(publisher, `${t}/+`, `${t}/end`);

@@ -4,7 +4,7 @@ import { pick } from '../lib/env.mjs';
 import { startMqtt } from '../lib/mqtt.mjs';
 import { kept, numbers, pubacksOf, publishAll, textsOf } from '../lib/mqtt_sessions.mjs';
 import { conforms, endsWith, field, messagesUntilNow, rawPacket, textsUntilNow } from '../lib/mqtt_statements.mjs';
-import { run, story } from '../lib/peers.mjs';
+import { run } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
 const insecure = { client: { insecure: true } };
@@ -33,11 +33,12 @@ async function watch(connect, filter, peer = n3) {
 }
 
 conforms('a session is present at every peer until a clean start',
-  'MQTT-3.1.2-4 MQTT-3.1.2-6 MQTT-3.1.2-7 MQTT-3.2.2-1 MQTT-3.2.2-2 MQTT-3.2.2-3',
-  'MQTT-3.1.2-4 MQTT-3.1.2-5 MQTT-3.1.2-6 MQTT-3.1.2-23 MQTT-3.2.2-2 MQTT-3.2.2-3', async ({ t, connect }) => {
+  'MQTT-3.1.2-4 MQTT-3.1.2-6 MQTT-3.1.2-7 MQTT-3.1.3-2 MQTT-3.1.4-3 MQTT-3.2.2-1 MQTT-3.2.2-2 MQTT-3.2.2-3',
+  'MQTT-3.1.2-4 MQTT-3.1.2-5 MQTT-3.1.2-6 MQTT-3.1.2-23 MQTT-3.1.3-2 MQTT-3.1.4-4 MQTT-3.2.2-2 MQTT-3.2.2-3', async ({ t, connect }) => {
   const first = await connect(n1, kept(t));
   assert.equal(first.connack.sessionPresent, false);
   await first.disconnect();
+  assert.equal(await isPresent(connect, n2, kept(`${t}-other`)), false);
   const second = await resume(connect, n2, kept(t));
   await second.subscribe(`${t}/old`, { qos: 1 });
   second.drop();
@@ -68,7 +69,7 @@ conforms('Clean Start and the expiry are independent, also with an assigned id',
 });
 
 conforms('an absent client gets its messages in order, except those with QoS 0',
-  'MQTT-3.1.2-5 MQTT-4.6.0-6', 'MQTT-4.5.0-1 MQTT-4.6.0-6', async ({ t, connect }) => {
+  'MQTT-3.1.2-5 MQTT-4.1.0-1 MQTT-4.5.0-1 MQTT-4.6.0-6', 'MQTT-4.5.0-1 MQTT-4.6.0-6', async ({ t, connect }) => {
   const first = await connect(n1, kept(t));
   assert.deepEqual(await first.subscribe(`${t}/+`, { qos: 2 }), [1]);
   await first.subscribe([`${t}/gone/+`, `${t}/lowered/+`], { qos: 1 });
@@ -98,7 +99,7 @@ conforms('a subscription keeps its options and its identifier', null, 'MQTT-3.3.
 });
 
 conforms('unacknowledged messages come again at any peer, with DUP and their identifiers',
-  'MQTT-3.3.1-1 MQTT-4.4.0-1', 'MQTT-3.3.1-1 MQTT-4.4.0-1', async ({ t, connect }) => {
+  'MQTT-3.3.1-1 MQTT-4.4.0-1 MQTT-4.6.0-1', 'MQTT-3.3.1-1 MQTT-4.4.0-1', async ({ t, connect }) => {
   const fields = { ...kept(t), acks: false };
   let client = await connect(n1, fields);
   await client.subscribe(`${t}/#`, { qos: 1 });
@@ -155,6 +156,23 @@ conforms('a connection takes over a session that is in use', 'MQTT-3.1.4-2 MQTT-
     old = client;
   }
   assert.deepEqual(await textsUntilNow(watcher, old, `${t}/will`), ['offline', 'offline', 'offline']);
+});
+
+conforms("a connection without a will does not inherit the session's last one", 'MQTT-3.1.2-12', 'MQTT-3.1.2-10', async ({ t, connect }) => {
+  const watcher = await watch(connect, t);
+  (await connect(n1, { ...kept(t), will: { topic: t, payload: 'will' } })).drop();
+  await watcher.take('publish');
+  (await resume(connect, n2, kept(t))).drop();
+  assert.deepEqual(await textsUntilNow(watcher, await connect(n3, { clientId: t }), t), []);
+});
+
+conforms('a client may subscribe and leave without reading', '', '', async ({ t, connect }) => {
+  const first = await connect(n1, kept(t));
+  first.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: t, qos: 1 }] }, { cmd: 'disconnect' });
+  await first.closed();
+  const publisher = await connect(n3);
+  await publisher.publish(t, 'queued');
+  assert.deepEqual(await textsUntilNow(await resume(connect, n2, kept(t)), publisher, t), ['queued']);
 });
 
 conforms('a QoS 2 message is published once, however often its connection breaks',
@@ -301,18 +319,19 @@ conforms('a will waits for its delay, unless its session goes on or ends', null,
   assert.deepEqual(await textsUntilNow(watcher, watcher, t), []);
 });
 
-conforms('mqtt.session_expiry_max limits the expiry of CONNECT and of DISCONNECT', null, 'MQTT-4.1.0-2', async ({ t, connect }) => {
-  assert.equal((await connect(n1, kept(t, 0xffff_ffff))).connack.properties.sessionExpiryInterval, 7 * 86_400);
-  assert.equal((await connect(n1, kept(t, 600))).connack.properties.sessionExpiryInterval, undefined);
+conforms('mqtt.session_expiry_max limits the expiry of CONNECT and of DISCONNECT, but ends no session in use',
+  'MQTT-4.1.0-2', 'MQTT-4.1.0-1 MQTT-4.1.0-2', async ({ t, connect }) => {
+  for (const [asked, told] of [[0xffff_ffff, 7 * 86_400], [600, undefined]])
+    assert.equal((await connect(n1, { ...kept(t, asked), version: 5 })).connack.properties.sessionExpiryInterval, told);
   const [peer] = (await startMqtt({ peers: 1, config: { ...insecure, mqtt: { session_expiry_max: '1s' } } })).peers;
   const watcher = await watch(connect, t, peer);
-  await (await connect(peer, { ...kept('old'), version: 4 })).disconnect();
-  const client = await connect(peer, { ...kept(t), will: lateWill(t, 'ended', 600) });
+  await connect(peer, kept('stays'));
+  await (await connect(peer, kept('leaves'))).disconnect();
+  const client = await connect(peer, { ...kept(t), version: 5, will: lateWill(t, 'ended', 600) });
   assert.equal(client.connack.properties.sessionExpiryInterval, 1);
   await client.disconnect({ reasonCode: 4, properties: { sessionExpiryInterval: 600 } });
   await watcher.take('publish');
-  assert.equal(await isPresent(connect, peer, kept(t)), false);
-  assert.equal(await isPresent(connect, peer, { ...kept('old'), version: 4 }), false);
+  for (const id of [t, 'leaves', 'stays']) assert.equal(await isPresent(connect, peer, kept(id)), id === 'stays', id);
 });
 
 conforms('a session begins anew once its user has lost a right', '', '', async ({ connect }) => {
@@ -387,7 +406,7 @@ conforms('MQTT 3.1 resumes without the flag Session Present, and may repeat a SU
   assert.deepEqual([returnCode, sessionPresent, (await second.take('publish')).text], [0, false, 'queued']);
 });
 
-story('mosquitto_sub -c gets what it has missed, in MQTT 3.1, 3.1.1 and 5', async () => {
+conforms('mosquitto_sub -c gets what it has missed, in MQTT 3.1, 3.1.1 and 5', 'MQTT-7.0.0-2', null, async () => {
   await Promise.all(['mqttv31', 'mqttv311', 'mqttv5'].map(async (version) => {
     async function mosquitto(program, peer, ...args) {
       const words = ['-h', '127.0.0.1', '-p', `${peer.ports.mqtt}`, '-V', version, '-t', version, '-q', '2', ...args];

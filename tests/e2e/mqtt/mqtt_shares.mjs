@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
 import { startMqtt } from '../lib/mqtt.mjs';
 import { kept, numbers, publishAll, textsOf } from '../lib/mqtt_sessions.mjs';
-import { conforms, endsWith, messagesUntilNow, textsUntilNow } from '../lib/mqtt_statements.mjs';
+import { conforms, endsWith, textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { until } from '../lib/wait.mjs';
 
 const { peers } = await startMqtt({ tree: { history_size: 100_000, history_ttl: '1h' } });
@@ -197,7 +197,7 @@ conforms('an absent member gets no work while another is there, but keeps the sh
 });
 
 conforms('the only member gets its unacknowledged messages again, in order',
-  'MQTT-4.4.0-1 MQTT-4.6.0-6', 'MQTT-4.4.0-1 MQTT-4.6.0-6', async ({ t, connect }) => {
+  'MQTT-4.4.0-1 MQTT-4.6.0-1', 'MQTT-4.4.0-1', async ({ t, connect }) => {
   const fields = { ...kept(t), acks: false };
   let member = await connect(n1, fields);
   await member.subscribe(`$share/g/${t}`, { qos: 1 });
@@ -223,9 +223,9 @@ conforms('a share may have more members than get messages at a time', null, '', 
 });
 
 conforms('topic aliases are set, used and replaced, and never reach a subscriber',
-  null, 'MQTT-3.1.2-26 MQTT-3.1.2-27 MQTT-3.3.2-12', async ({ t, connect }) => {
-  const watcher = await connect(n2);
-  await watcher.subscribe(`${t}/#`, { qos: 1 });
+  null, 'MQTT-3.1.2-26 MQTT-3.1.2-27 MQTT-3.3.2-11 MQTT-3.3.2-12', async ({ t, connect }) => {
+  const watchers = [await connect(n2), await connect(n2, { properties: { topicAliasMaximum: 1 } })];
+  for (const watcher of watchers) await watcher.subscribe(`${t}/#`, { qos: 1 });
   const [client, other] = [await connect(n1), await connect(n1)];
   const max = client.connack.properties.topicAliasMaximum;
   assert.equal(max, 64);
@@ -238,8 +238,8 @@ conforms('topic aliases are set, used and replaced, and never reach a subscriber
   await publish(other, `${t}/other`, 1, `${t}/other`);
   for (const [qos, alias] of [1, 2, max].entries()) await publish(client, '', alias, `${t}/${alias}`, qos);
   for (const topic of [`${t}/replaced`, '']) await publish(client, topic, 1, `${t}/replaced`);
-  const seen = await messagesUntilNow(watcher, client, t);
-  assert.deepEqual(seen.map((m) => [m.topic, m.text, m.properties?.topicAlias]), wanted);
+  for (const watcher of watchers)
+    assert.deepEqual((await watcher.messages(wanted.length)).map((m) => [m.topic, m.text, m.properties?.topicAlias]), wanted);
 });
 
 conforms('an alias ends with its connection, and has a maximum', null, 'MQTT-3.2.2-17 MQTT-3.3.2-7 MQTT-3.3.2-9', async ({ t, connect }) => {

@@ -12,7 +12,7 @@ import { until, within } from '../lib/wait.mjs';
 const [n1, n2] = (await startMqtt({ tls: makeCertificate(scratchDir()) })).peers;
 const TRANSPORTS = ['tcp', 'tls', 'ws'];
 
-conforms('small and large messages pass between all transports', 'MQTT-6.0.0-1', 'MQTT-4.2.0-1 MQTT-6.0.0-1', async ({ t, connect }) => {
+conforms('small and large messages pass between all transports', 'MQTT-6.0.0-1 MQTT-7.1.1-1', 'MQTT-4.2.0-1 MQTT-6.0.0-1', async ({ t, connect }) => {
   const subscribers = await Promise.all(TRANSPORTS.flatMap((over) => [0, 2].map(async (qos) => {
     const subscriber = await connect(n2, { over });
     await subscriber.subscribe(t, { qos });
@@ -62,7 +62,7 @@ conforms('a client of TLS or WebSocket may publish and close at once', '', '', a
   assert.deepEqual(await textsUntilNow(watcher, watcher, t), []);
 });
 
-story('the server chooses the subprotocol mqtt [3.1.1: MQTT-6.0.0-4; 5: MQTT-6.0.0-4]', async () => {
+conforms('the server chooses the subprotocol mqtt', 'MQTT-6.0.0-4', 'MQTT-6.0.0-4', async () => {
   for (const offered of [['mqtt'], ['other', 'mqtt']]) {
     const socket = new WebSocket(mqttUrl(n1, 'ws'), offered);
     await within('the WebSocket opens', 10_000, once(socket, 'open'));
