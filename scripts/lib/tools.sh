@@ -16,10 +16,11 @@ tools_first() {
     return $status
 }
 
+# With --mqtt, it also gets the clients of MQTT that only the full run needs.
 tools_all() {
     local status=0
     tools_first || status=1
     scripts/kafka fetch 3.9.2 || status=1
-    tests/e2e/sdk/build || status=1
+    tests/e2e/sdk/build "$@" || status=1
     return $status
 }

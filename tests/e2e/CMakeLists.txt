@@ -199,6 +199,8 @@ dun_e2e_test(mqtt_transports 200 FULL asan)
 dun_e2e_test(mqtt_logins 200 FULL asan)
 dun_e2e_test(mqtt_clients 200)
 dun_e2e_test(mqtt_operations 200 GATE tsan FULL asan)
+dun_e2e_test(mqtt_sdks 300 LOAD 2)
+dun_e2e_test(mqtt_habits 200)
 dun_e2e_test(mqtt_failures 900 LOAD 4 FULL asan tsan)
 dun_e2e_test(mqtt_kills 1800 LOAD 4 FULL asan tsan)
 

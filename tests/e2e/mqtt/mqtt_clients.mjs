@@ -1,10 +1,14 @@
 // Unchanged real clients of MQTT: mosquitto_pub and mosquitto_sub, MQTT.js, and Paho for Python.
+// mqtt_sdks.mjs has more.
 import assert from 'node:assert/strict';
+import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import mqtt from 'mqtt';
-import { mqttUrl, startMqtt } from '../lib/mqtt.mjs';
+import { startBackend } from '../lib/backend.mjs';
+import { binDir } from '../lib/env.mjs';
+import { mqttClient, mqttUrl, startMqtt } from '../lib/mqtt.mjs';
 import { conforms, textsUntilNow } from '../lib/mqtt_statements.mjs';
-import { run, scratchDir } from '../lib/peers.mjs';
+import { devPort, run, scratchDir, story } from '../lib/peers.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
 import { until, within } from '../lib/wait.mjs';
 
@@ -93,4 +97,43 @@ conforms('Paho for Python answers with each QoS, leaves a will, and publishes in
     assert.equal((await client.take('publish')).text, 'once');
     assert.deepEqual(await textsUntilNow(client, client, `${topic}/out`), []);
   }));
+});
+
+// Both give up for good after a refusing CONNACK, as Home Assistant does.
+conforms('MQTT.js and mosquitto_sub try again until a failing backend is back', '', '', async ({ version, t }) => {
+  const failed = new Set();
+  const backend = await startBackend(({ body: { data } }, res) => {
+    if (failed.has(data.client_id)) return { result: { user: 'anna' } };
+    failed.add(data.client_id);
+    return void res.writeHead(500).end();
+  });
+  const config = { backend: { connect_url: `${backend.url}/connect` } };
+  const [peer] = (await startMqtt({ peers: 1, tree: options.tree, config })).peers;
+  const client = mqtt.connect(mqttUrl(peer), { ...login, clientId: 'js', protocolVersion: version, reconnectPeriod: 100 });
+  client.on('error', (error) => console.log(`MQTT.js: ${error.message}`));
+  try {
+    const sub = mosquitto('sub', peer, version, ['-i', 'sub', '-t', t, '-C', 1]);
+    await within('MQTT.js publishes', 20_000, client.publishAsync(t, 'back', { qos: 1, retain: true }));
+    assert.equal(await succeeds(sub), 'back\n');
+    assert.deepEqual([...failed].sort(), ['js', 'sub']);
+  } finally {
+    client.end(true);
+  }
+});
+
+story('scripts/quickstart --mqtt serves MQTT at three peers', async () => {
+  // In this copy of the tree, the steps that install and build do nothing, and the programs are those under test.
+  const root = `${scratchDir()}/tree`;
+  for (const folder of ['scripts/lib', 'build']) mkdirSync(`${root}/${folder}`, { recursive: true });
+  copyFileSync(new URL('../../../scripts/quickstart', import.meta.url), `${root}/scripts/quickstart`);
+  writeFileSync(`${root}/scripts/lib/packages.sh`, 'packages_build=(); packages_ensure() { :; }\n');
+  writeFileSync(`${root}/scripts/lib/build.sh`, 'build_preset() { :; }\n');
+  symlinkSync(binDir, `${root}/build/release`);
+  const port = await devPort(3);
+  const dev = run('bash', [`${root}/scripts/quickstart`, '--mqtt', '--port', `${port}`], { env: { DUNLIN_WORKERS: '1' } });
+  await until('it says ready', 30_000, () => dev.status !== undefined || dev.lines.includes('ready'));
+  assert.equal(dev.status, undefined, dev.stderr);
+  for (const usual of [1883, 1884, 1885]) (await mqttClient({ name: `port ${usual}`, ports: { mqtt: usual + port - 8000 } })).drop();
+  dev.child.kill('SIGINT');
+  await within('Ctrl-C ends all', 30_000, dev.exited);
 });

@@ -1,0 +1,103 @@
+// Unchanged clients keep their sessions when their peer is killed: MQTT.js in Chromium, and in the full run also
+// Paho for Go and HiveMQ's client for Java, from ../sdk/mqtt.
+//
+// Each is a device that is given a TOPIC, a password and two peers. It connects to the first with a persistent session,
+// and subscribes to TOPIC/in only once. It publishes "online" to TOPIC/state at every connect, and its will there is
+// "offline". It echoes each message to TOPIC/out with the QoS that the first character names, and marks retained ones.
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { Browser, servePages } from '../lib/browser.mjs';
+import { full } from '../lib/env.mjs';
+import { mqttClient, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
+import { numbers, publishAll } from '../lib/mqtt_sessions.mjs';
+import { run, story } from '../lib/peers.mjs';
+import { until } from '../lib/wait.mjs';
+
+const here = (path) => fileURLToPath(new URL(path, import.meta.url));
+const built = here('../../../build/sdk');
+const login = { username: 'anna', password: 'password-of-anna' };
+
+const PAGE = `<script type="module">
+import mqtt from '/mqtt/mqtt.esm.js';
+const { topic, password, version, ports } = Object.fromEntries(new URLSearchParams(location.search));
+const client = mqtt.connect({
+  protocol: 'ws', path: '/mqtt', servers: ports.split(',').map((port) => ({ host: '127.0.0.1', port })),
+  protocolVersion: Number(version), clientId: topic, username: 'anna', password,
+  clean: false, properties: { sessionExpiryInterval: 600 }, resubscribe: false, reconnectPeriod: 100,
+  will: { topic: topic + '/state', payload: 'offline', qos: 1 },
+});
+client.on('connect', () => client.publish(topic + '/state', 'online', { qos: 1 }));
+client.once('connect', () => client.subscribe(topic + '/in', { qos: 1 }));
+client.on('message', (_, payload, { retain }) => {
+  const text = payload + (retain ? ' retained' : '');
+  client.publish(topic + '/out', text, { qos: Number(text[0]) });
+});
+</script>`;
+const origin = await servePages({ '/': PAGE }, { '/mqtt/': here('../node_modules/mqtt/dist') });
+
+/** @start gets the topic and the two peers, starts the device, and returns a function that ends it abruptly. */
+async function outlivesItsPeer(topic, start) {
+  const { peers: [n1], edges: [doomed] } = await startMqtt({
+    peers: 1,
+    edges: 1,
+    tree: { allow_subscribe_for_client: true, allow_publish_for_client: true },
+    config: { client: { allowed_origins: [origin] }, mqtt: { users: { anna: { password: login.password } } } },
+  });
+  const [states, echoes] = [[], new Map()];
+  const onMessage = ({ topic: from, text, qos }) => (from.endsWith('/out') ? echoes.set(text, qos) : states.push(text));
+  const office = await mqttClient(n1, { ...login, onMessage });
+  assert.deepEqual(await office.subscribe([`${topic}/out`, `${topic}/state`], { qos: 2 }), [2, 2]);
+  const send = (texts) => publishAll(office, `${topic}/in`, texts);
+  async function echoed(texts) {
+    await until('all messages are echoed', 30_000, () => {
+      assert.deepEqual(texts.filter((text) => !echoes.has(text)), []);
+      return true;
+    });
+    for (const text of texts) assert.equal(echoes.get(text), Number(text[0]), `the QoS of "${text}"`);
+  }
+
+  assert.equal(await office.publish(`${topic}/in`, '1 kept', { retain: true }), 0);
+  const crash = await start(topic, [doomed, n1]);
+  await echoed(['1 kept retained']);
+  await send(['0', '1', '2']);
+  await echoed(['0', '1', '2']);
+
+  // The first part is under way when the peer freezes, and the second cannot have reached the device before the kill.
+  const texts = numbers(300).map((i) => `${1 + (i % 2)} ${i}`);
+  await send(texts.slice(0, 100));
+  await doomed.pause();
+  await send(texts.slice(100, 200));
+  await doomed.kill();
+  await send(texts.slice(200));
+  await echoed(texts);
+
+  await until('the device is back', 10_000, () => states.length >= 3);
+  await crash();
+  await until('its will arrives', 10_000, () => states.length >= 4);
+  assert.deepEqual(states, ['online', 'offline', 'online', 'offline']);
+}
+
+story('MQTT.js in Chromium, with MQTT 3.1.1 and 5', async () => {
+  const browser = await Browser.start();
+  for (const version of VERSIONS)
+    await outlivesItsPeer(`page${version}`, async (topic, peers) => {
+      const query = new URLSearchParams({ topic, password: login.password, version, ports: peers.map((peer) => peer.ports.client) });
+      const page = await browser.open(`${origin}/?${query}`);
+      return () => page.send('Page.close');
+    });
+  await browser.close();
+});
+
+const program = (command, ...words) => (topic, peers) => {
+  const { child } = run(command, [...words, topic, login.password, ...peers.map((peer) => `${peer.ports.mqtt}`)]);
+  child.stderr.pipe(process.stderr);
+  return () => child.kill('SIGKILL');
+};
+
+if (full) {
+  const java = program('java', '-Xmx64m', '-cp', `${built}/mqtt-java:${built}/mqtt-java/libs/*`, 'MqttDevice');
+  story("HiveMQ's client for Java, with MQTT 5", () => outlivesItsPeer('java', java));
+  if (existsSync(`${built}/mqtt-go`)) story('Paho for Go, with MQTT 3.1.1', () => outlivesItsPeer('go', program(`${built}/mqtt-go`)));
+  else console.log('skipped: the SDK for Go; see sdk/build');
+}
