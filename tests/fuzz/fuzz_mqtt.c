@@ -4,10 +4,12 @@
  * subscriber has the announced length, and reads back the same. */
 #include "tests/fuzz/fuzz.h"
 #include "transport/codec/mqtt.h"
+#include "transport/codec/utf8.h"
 
 static void check_string(struct dun_slice text, struct dun_slice packet)
 {
-    DUN_ASSERT(fuzz_within(text, packet) && mqtt_is_string(text));
+    DUN_ASSERT(fuzz_within(text, packet) && utf8_valid(text));
+    DUN_ASSERT(text.len == 0 || memchr(text.data, 0, text.len) == NULL);
 }
 
 static void check_round_trip(const struct mqtt_message *m, enum mqtt_version version)
@@ -41,6 +43,7 @@ static void check_message(const struct mqtt_message *m, enum mqtt_version versio
                           struct dun_slice packet)
 {
     check_string(m->topic, packet);
+    DUN_ASSERT(mqtt_is_safe_text(m->topic));
     for (size_t i = 0; i < m->topic.len; i++)
         DUN_ASSERT(m->topic.data[i] != '+' && m->topic.data[i] != '#');
     DUN_ASSERT(fuzz_within(m->payload, packet) && fuzz_within(m->properties, packet));

@@ -146,8 +146,9 @@ dun_err mqtt_packet_len(struct dun_slice bytes, size_t *len) DUN_MUST_USE;
 dun_err mqtt_decode(struct dun_slice packet, enum mqtt_version version, struct mqtt_packet *out,
                     struct mqtt_problem *problem) DUN_MUST_USE;
 bool mqtt_next_filter(struct mqtt_filters *filters, struct mqtt_filter *out);
-/* Returns true for UTF-8 without U+0000. */
-bool mqtt_is_string(struct dun_slice text);
+/* Returns true for UTF-8 without control characters and noncharacters. The standard lets a receiver refuse
+ * those, and Mosquitto's clients do. */
+bool mqtt_is_safe_text(struct dun_slice text);
 
 /* ---- writing: each function appends to @b ---- */
 

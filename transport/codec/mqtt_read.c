@@ -14,6 +14,7 @@ struct reader {
     struct dun_slice rest;
     struct mqtt_problem problem;
     enum mqtt_version version;
+    bool is_in_message; /* its strings go to subscribers */
 };
 
 static bool has_failed(const struct reader *r)
@@ -78,15 +79,32 @@ static bool contains(struct dun_slice text, char c)
     return text.len > 0 && memchr(text.data, c, text.len) != NULL;
 }
 
-bool mqtt_is_string(struct dun_slice text)
+/* These are U+0080 to U+009F, U+FDD0 to U+FDEF, and the last two characters of each plane. */
+static bool is_disallowed(const uint8_t *p, size_t len)
 {
-    return !contains(text, '\0') && utf8_valid(text);
+    if (len == 2) return p[0] == 0xC2 && p[1] < 0xA0;
+    if (len == 3 && p[0] == 0xEF && p[1] == 0xB7) return p[2] >= 0x90 && p[2] <= 0xAF;
+    return (p[len - 3] & 0x0F) == 0x0F && p[len - 2] == 0xBF && p[len - 1] >= 0xBE;
+}
+
+bool mqtt_is_safe_text(struct dun_slice text)
+{
+    for (size_t at = 0, len; at < text.len; at += len) {
+        const uint8_t *p = text.data + at;
+        len = *p < 0x80 ? *p >= ' ' && *p != 0x7F : utf8_char(p, text.len - at);
+        if (len == 0 || (len > 1 && is_disallowed(p, len))) return false;
+    }
+    return true;
 }
 
 static struct dun_slice read_string(struct reader *r)
 {
     struct dun_slice text = read_binary(r);
-    refuse_if(r, !mqtt_is_string(text), MQTT_MALFORMED, "a string is not UTF-8, or has U+0000");
+    refuse_if(r, contains(text, '\0') || !utf8_valid(text), MQTT_MALFORMED,
+              "a string is not UTF-8, or has U+0000");
+    refuse_if(r, r->is_in_message && !mqtt_is_safe_text(text), MQTT_MALFORMED,
+              "a topic or property has a control character or a noncharacter, on which subscribers "
+              "would disconnect");
     return text;
 }
 
@@ -203,7 +221,7 @@ static void read_properties(struct reader *r, unsigned list, struct properties *
 {
     p->all = read_bytes(r, r->version == MQTT_5 ? read_varint(r) : 0);
     p->present = 0;
-    struct reader inner = {.rest = p->all, .version = MQTT_5};
+    struct reader inner = {.rest = p->all, .version = MQTT_5, .is_in_message = r->is_in_message};
     while (inner.rest.len > 0) {
         uint8_t id = read_property_id(&inner, list);
         p->numbers[id] = read_value(&inner, property_rules[id].type);
@@ -282,11 +300,13 @@ static void read_connect_properties(struct reader *r, struct mqtt_connect *c)
 static void read_will(struct reader *r, struct mqtt_connect *c)
 {
     struct properties p;
+    r->is_in_message = true;
     read_properties(r, IN_WILL, &p);
     set_message_properties(&c->will, &p);
     c->will_delay_s = number_or(&p, MQTT_PROP_WILL_DELAY, 0);
     c->will.topic = read_string(r);
     c->will.payload = read_binary(r);
+    r->is_in_message = false;
     refuse_if(r, c->will.topic.len == 0 || has_wildcard(c->will.topic), MQTT_BAD_TOPIC,
               "the will's topic is empty, or has a wildcard");
 }
@@ -315,6 +335,7 @@ static void read_publish(struct reader *r, uint8_t flags, struct mqtt_packet *ou
 {
     struct mqtt_message *m = &out->publish.message;
     struct properties p;
+    r->is_in_message = true;
     m->qos = flags >> 1 & 3;
     m->retain = (flags & FLAG_RETAIN) != 0;
     refuse_if(r, m->qos == 3, MQTT_MALFORMED, "the message has QoS 3");

@@ -189,7 +189,7 @@ static bool is_deliverable(const struct mqtt_conn *c, const struct mqtt_stored *
                            const struct mqtt_delivery *d)
 {
     const char *why = NULL;
-    if (stored->publisher == 0 && !mqtt_is_string(d->topic))
+    if (stored->publisher == 0 && !mqtt_is_safe_text(d->topic))
         why = "the name of the message's channel is no valid topic";
     else if (c->packet_max != UINT32_MAX && mqtt_delivery_len(c->version, d) > c->packet_max)
         why = "the message exceeds the Maximum Packet Size of this subscriber";
