@@ -184,6 +184,7 @@ struct node_reply {
         duplicate; /* a known idempotency key: position of the first publish; an outdated version: the newest one */
     bool created;        /* it is the first message of its channel */
     uint64_t seq, epoch; /* seq 0: committed, position unknown or none */
+    uint64_t tree_head;  /* as in struct store_result; 0: unknown */
 };
 
 struct node_cast {

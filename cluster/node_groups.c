@@ -45,7 +45,8 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
                                .duplicate = r->duplicate,
                                .created = r->created,
                                .seq = r->seq,
-                               .epoch = r->epoch};
+                               .epoch = r->epoch,
+                               .tree_head = r->tree_head};
     submit_result(&n->submits, a->group, r->request, reply);
 }
 

@@ -309,7 +309,10 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
         apply_commands(s, g, op, out);
         return;
     }
-    if (dun_slice_starts(name, STORE_BARRIER_PREFIX)) store_holds_apply(g, op->publish.data);
+    if (dun_slice_starts(name, STORE_BARRIER_PREFIX)) {
+        store_holds_apply(g, op->publish.data);
+        out->tree_head = tree_head(g);
+    }
     if (key.len != 0) {
         id = store_key_id(name, key);
         const struct store_key *known =

@@ -88,6 +88,8 @@ struct store_result {
     uint64_t origin_boot, request;
     bool resync; /* epochs of channels may have changed: all subscribers must check */
     uint64_t seq, epoch;
+    uint64_t
+        tree_head; /* of a read barrier: the offset of the group's trees at its place in the log */
     struct store_msg *msg; /* new message, borrowed until the next writer call; NULL if none */
     /* The wills and notices that commands for sessions have published, in order; borrowed likewise. */
     struct store_msg *const *derived;

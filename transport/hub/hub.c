@@ -112,7 +112,7 @@ static bool send_barriers(struct hub *h)
     for (uint32_t g = 0; g < r->log.group_count; g++) {
         if (replicated_begin(r, g, h->now_ms)) {
             dun_err e = h->mode.serving ? pending_barrier(h, g) : DUN_E_UNREADY;
-            if (e != DUN_OK) replicated_done(r, g, e);
+            if (e != DUN_OK) replicated_done(r, g, e, 0);
         }
         delayed |= replicated_is_delayed(r, g);
     }

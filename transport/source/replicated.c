@@ -116,7 +116,8 @@ bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_
     return true;
 }
 
-void replicated_done(struct replicated_source *r, uint32_t group, dun_err result)
+void replicated_done(struct replicated_source *r, uint32_t group, dun_err result,
+                     uint64_t tree_head)
 {
     struct barrier *b = &r->barriers[group];
     DUN_ASSERT(b->in_flight);
@@ -128,8 +129,10 @@ void replicated_done(struct replicated_source *r, uint32_t group, dun_err result
     /* DUN_E_FULL also means that the barrier was applied; the store had no room for its channel. */
     if (result == DUN_OK || result == DUN_E_FULL) {
         b->applied = b->number;
-        DUN_LIST_EACH (w, &b->covered, struct log_waiter, node)
+        DUN_LIST_EACH (w, &b->covered, struct log_waiter, node) {
             w->synced = true;
+            w->tree_head = tree_head;
+        }
         dun_list_splice(&r->log.host->synced, &b->covered);
     } else if (result == DUN_E_OVERLOADED) { /* the group is busy; retry after the delay */
         dun_list_splice(&b->covered, &b->later);

@@ -46,7 +46,8 @@ uint64_t replicated_hold(struct replicated_source *r, uint32_t group, struct dun
 /* Returns true if a barrier for @group is due. The caller must then submit it, and pass its result
  * to replicated_done(). */
 bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms);
-void replicated_done(struct replicated_source *r, uint32_t group, dun_err result);
+void replicated_done(struct replicated_source *r, uint32_t group, dun_err result,
+                     uint64_t tree_head);
 
 static inline bool replicated_is_delayed(const struct replicated_source *r, uint32_t group)
 {

@@ -137,6 +137,9 @@ static enum subscribe_step after_sync(struct subscribe *sb, const struct log_pag
     /* Without a sync, another worker may have been ahead of this one. */
     sb->floor = sb->waited == STEP_SYNC || sb->waited == STEP_ASK ? span.pos.seq : st->top;
     if (page != NULL && page->position.seq > st->top) st->top = page->position.seq;
+    uint64_t barrier = sb->waited == STEP_SYNC ? sb->waiter.log.tree_head : 0;
+    if (!sb->asked.recover && sb->asked.begins_early && barrier != 0 && barrier < st->top)
+        st->top = barrier;
     if (!sb->asked.recover)
         return sb->asked.skips_values ? begin_after(sb, st->top) : begin_values(sb);
     if (q->has_position && span.loss == LOG_OTHER_EPOCH)

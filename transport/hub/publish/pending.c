@@ -251,7 +251,7 @@ static void answer(struct hub *h, uint32_t index, const struct node_reply *reply
     free_slot(h, index);
     if (p.s != NULL) pace_answered(p.s);
     if (p.kind == BARRIER) {
-        replicated_done(&h->sources.replicated, p.group, r.err);
+        replicated_done(&h->sources.replicated, p.group, r.err, r.tree_head);
         (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
     }
     if (p.kind == PUBLISH) count_publish(h, &p, &r);

@@ -9,7 +9,8 @@ enum mqtt_mutation {
     MUTATION_SAVED_AT_SENDING = 4000,
     MUTATION_EARLY_PUBCOMP,
     MUTATION_ROUND_MOVES_CURSOR,
-    MUTATION_RIGHTS_KEPT
+    MUTATION_RIGHTS_KEPT,
+    MQTT_MUTATION_END
 };
 
 /* A message that was sent may never arrive, so only its acknowledgement moves the saved position. */

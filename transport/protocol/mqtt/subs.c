@@ -208,9 +208,11 @@ static void place(struct mqtt_conn *c, struct mqtt_sub *ms)
         return;
     }
     sub_add_tag(ms->cursor, (uintptr_t)ms);
-    /* It names no epoch, because a new one closes all MQTT connections (notices.h). */
+    /* It names no epoch, because a new one closes all MQTT connections (notices.h). It begins early, because
+     * programs publish by another connection without waiting for the SUBACK. */
     sub_start(ms->cursor, &(struct sub_resume){.recover = ms->passed != 0,
                                                .seq = ms->passed,
+                                               .begins_early = true,
                                                .skips_values = !ms->owes_values});
 }
 

@@ -262,7 +262,7 @@ static void a_sync_completes_the_readers_that_still_wait(void **state)
     bool sent = replicated_begin(&t.replicated, 0, 1000);
     (void)feed_source_poll(&t.feed, 1000);
     assert_true(dun_list_empty(&t.host.synced));
-    if (sent) replicated_done(&t.replicated, 0, DUN_OK);
+    if (sent) replicated_done(&t.replicated, 0, DUN_OK, 0);
     feed_source_tick(&t.feed, 1000 + t.source->sync_ms);
     assert_ptr_equal(dun_list_pop(&t.host.synced), &stays.node);
     assert_true(stays.synced && !leaves.synced);

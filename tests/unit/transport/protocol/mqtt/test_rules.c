@@ -1,4 +1,4 @@
-/* Claims of transport/protocol/mqtt/rules.h. Each story passes, and fails once its rule is broken. */
+/* Claims of transport/protocol/mqtt/rules.h. A rule's story passes, and fails once the rule is broken. */
 #include "../../codec/mqtt_test.h"
 #include "../../hub_fixture.h"
 
@@ -138,6 +138,25 @@ static void a_lost_right_ends_the_session(void **state)
     assert_int_equal(c->s.phase, SESSION_OPEN);
 }
 
+static void a_subscription_begins_at_its_read_barrier(void **state)
+{
+    struct store_result r;
+    (void)state;
+    struct fx_client *c = connect_lamp(CONNECT, "20 (00 00)");
+    f->options.replicated = true;
+    say(c, SUBSCRIBE);
+    run(false);
+    assert_int_equal(f->submit_count, 1);
+    fx_publish(f, "@t:a", "1");
+    store_msg_unref(fx_apply(f, f->ops[0], &r));
+    fx_publish(f, "@t:a", "2");
+    fx_drop_requests(f);
+    hub_replied(&f->hub, &(struct node_reply){.cookie = f->cookies[0], .tree_head = r.tree_head});
+    run(true);
+    expect(c, "90 (0001 01)");
+    expect(c, "32 ('a' 0000 32)");
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -164,13 +183,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* In the order of enum mqtt_mutation. */
+/* The first ones are in the order of enum mqtt_mutation. */
 static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_position_is_saved_after_the_acknowledgement, set_up,
                                     tear_down),
     cmocka_unit_test_setup_teardown(pubcomp_follows_the_commit_of_the_release, set_up, tear_down),
     cmocka_unit_test_setup_teardown(subscribing_again_loses_no_message, set_up, tear_down),
-    cmocka_unit_test_setup_teardown(a_lost_right_ends_the_session, set_up, tear_down)};
+    cmocka_unit_test_setup_teardown(a_lost_right_ends_the_session, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_subscription_begins_at_its_read_barrier, set_up, tear_down)};
 
 static bool story_finds_its_mutation(size_t index)
 {
@@ -190,7 +210,7 @@ static bool story_finds_its_mutation(size_t index)
 int main(void)
 {
     int failures = cmocka_run_group_tests(stories, NULL, NULL);
-    for (size_t i = 0; i < DUN_COUNT(stories); i++) {
+    for (size_t i = 0; i < MQTT_MUTATION_END - MUTATION_SAVED_AT_SENDING; i++) {
         printf("With its rule broken, %s must fail.\n", stories[i].name);
         failures += !story_finds_its_mutation(i);
     }
