@@ -42,12 +42,14 @@ const FRESH_MS = 10_000; // for one channel
 const SMALL_BYTES = 200; // a message that is not a large one, with its framing
 const STANDS_MS = 5000; // that long publishing may stand still at most, if a majority is well
 const SPARE_HOST = 30; // the last byte of its address; the edges follow it
+const UNLOGGED = new Set(['pub', 'ack', 'read', 'mqtt_got', 'mqtt_ack']); // events
 const STORES = ['always', 'background', 'memory'];
 
 class Run {
   constructor(options) {
     this.options = options;
     this.dir = options.dir;
+    this.hasMqtt = true; // A benchmark uses Peer too, without MQTT.
     this.bulk = options.uneven ? UNEVEN : BULK;
     this.allChannels = [...CHANNELS, ...channelsOf(this.bulk)];
     this.net = new Net(options.prefix);
@@ -105,7 +107,7 @@ class Run {
     const { checker, report } = this;
     testify(event, { checker, report, roams, often: (channel) => CHANNELS.includes(channel) });
     if (e === 'fault') this.problem(event.text);
-    if (e !== 'pub' && e !== 'ack' && e !== 'read') this.note('client', JSON.stringify(event));
+    if (!UNLOGGED.has(e)) this.note('client', JSON.stringify(event));
   }
 
   async start() {
@@ -135,7 +137,7 @@ class Run {
     );
     this.clients.publish();
     await this.clients.fill();
-    await this.goesOn();
+    await Promise.all([this.goesOn(), this.devicesGoOn()]);
     await this.kafka?.subscribe();
   }
 
@@ -206,6 +208,17 @@ class Run {
       if (silent.length === 0) return true;
       throw new Error(`nothing since the fault: ${silent.join(', ')}`);
     });
+  }
+
+  /** Every MQTT subscriber has a new message from every MQTT publisher. All peers must be ready. */
+  async devicesGoOn() {
+    const from = now();
+    await until('every MQTT device goes on', HEARD_MS, () => {
+      const silent = this.checker.mqtt.silentSince(from);
+      if (silent.length === 0) return true;
+      throw new Error(`nothing new: ${silent.join(', ')}`);
+    });
+    this.checker.mqtt.wentOn(from, now());
   }
 
   nextKind() {
@@ -368,13 +381,14 @@ class Run {
     }
     await Promise.all(plan.map((part) => this.one(part, plan.length === 1)));
     for (const { report } of this.#sides()) report.healed();
+    this.clients.bury();
     const healed = now();
     await this.allReady();
     const readyMs = now() - healed;
     await this.goesOn();
     await this.heard(healed);
     await this.kafka?.goesOn(healed);
-    await sleep(this.chance.range(...CALM_MS));
+    await Promise.all([this.devicesGoOn(), sleep(this.chance.range(...CALM_MS))]);
     const { gap } = this.report.round;
     if (unable === harmed && gap > STANDS_MS + this.options.slackMs + this.roundLagMs)
       this.problem(`a channel took no publish for ${gap.toFixed(0)} ms, though a majority was well`);
@@ -393,6 +407,8 @@ class Run {
     await Promise.all(this.allChannels.map((channel) => this.endOf(channel)));
     await this.everyoneHasAll();
     await this.fresh();
+    // A dead peer's wills take some seconds. If they never come, finish() reports that.
+    await until('MQTT has settled', HEARD_MS, () => this.checker.mqtt.unsettled().length === 0, { every: 100 }).catch(() => {});
     this.checker.finish();
     await this.kafka?.settle();
   }

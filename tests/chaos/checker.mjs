@@ -12,6 +12,7 @@
 // (6) Where an epoch did end, its last messages may be lost, and keys forgotten; that is counted.
 // (7) A publish that was refused is never delivered. Only "outcome unknown" and silence leave that open.
 // Memory: one entry a message, none a delivery.
+import { MqttChecker } from './checker_mqtt.mjs';
 
 /** Every way to fail, and as what it counts; the self-test sees each of them happen. */
 export const RULES = {
@@ -35,6 +36,10 @@ export const RULES = {
   'told the wrong reason': 'misled',
   'a reader was told of another epoch, but none had ended': 'misled',
   'a publish was refused, and yet delivered': 'misled',
+  'a persistent session missed an acknowledged message': 'lost',
+  'an MQTT message first came after a later one': 'reordered',
+  'a publish with QoS 2 was committed twice': 'duplicated',
+  'a retained presence is wrong': 'misled',
 };
 
 const PROBLEMS_MAX = 200;
@@ -96,6 +101,7 @@ export class Checker {
     this.broken = new Set(); // rules
     this.during = 'at rest'; // the kind of fault that goes on
     this.byKind = new Map(); // the same -> { lost, duplicated, reordered, misled }
+    this.mqtt = new MqttChecker((...finding) => this.#problem(...finding), () => this.during);
   }
 
   #problem(rule, text, n = 1, during = this.during) {
@@ -125,6 +131,7 @@ export class Checker {
   majorityLost() {
     this.majorityLosses++;
     this.losing = true;
+    this.mqtt.majorityLost();
     for (const epochs of this.logs.values()) for (const log of epochs.values()) log.ended = true;
     for (const one of this.unplaced.slice(this.calmUnplaced)) one.mayBeLost = true;
   }
@@ -400,6 +407,7 @@ export class Checker {
 
   /** The judgement; once, when nothing more will come. */
   finish() {
+    for (const finding of this.mqtt.unsettled()) this.#problem(...finding);
     for (const seen of this.seen.values()) this.#finishSeen(seen);
     for (const { seen, last, top } of this.behind())
       this.#problem(

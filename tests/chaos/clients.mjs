@@ -5,7 +5,8 @@
 // limit, pubs}; refused {who, channel, peer, epoch}: that epoch is said to be over; down {who, why};
 // slow {id, ms, failures}: an ack came late;
 // fault {text}; filled {}: see fill(); end {}: nothing new will be published, nor read. All carry t,
-// the machine's clock.
+// the machine's clock. MQTT's devices have their own: mqtt_ack {topic, n, sentAt, qos}; mqtt_got {the same, who,
+// packetId, gap}; mqtt_online {who, ends}; mqtt_retained {who, state}; mqtt_error {who, message}, only for the log.
 import { createInterface } from 'node:readline';
 import { dunlin } from '../e2e/lib/env.mjs';
 import { sleep } from '../e2e/lib/wait.mjs';
@@ -21,9 +22,10 @@ const READ_EVERY_MS = 40; // of each
 const TOOL_EVERY_MS = 500; // between two `dunlin pub`
 const TOOL_GIVE_UP_MS = 60_000;
 const TOOL_ROAMERS = 2;
+const TRAVELLERS = Array.from({ length: 8 }, (_, i) => `mqtt${i + 1}`);
 export const ROAM_MS = [200, 2000]; // how long a roaming client stays at one peer
 export const ROAM = 'roam-';
-const MACHINES = { publish: 21, sdk: 22, sse: 23, tool: 24, read: 25 }; // last byte of the address
+const MACHINES = { publish: 21, sdk: 22, sse: 23, tool: 24, read: 25, mqtt: 27 }; // last byte of the address
 export const CLIENT_ADDRESSES = [1, ...Object.values(MACHINES)].map((last) => `${NETWORK}.${last}`); // 1 is the hub
 
 /** Large messages: with the first of them a peer that comes back copies more than 20 MB. */
@@ -73,12 +75,24 @@ export class Clients extends Workers {
     const sdk = this.#worker('sdk', 'sdk', sdkTask);
     const sse = this.#worker('sse', 'sse', { who: 'sse', count: streams, channels: all });
     const reading = { count: READERS, everyMs: READ_EVERY_MS, headers: API_HEADERS };
-    this.movable = [sdk, sse];
-    this.quietable = [sdk, this.#worker('read', 'read', reading)];
+    this.devices = this.#devices();
+    this.movable = [sdk, sse, this.devices];
+    this.quietable = [sdk, this.devices, this.#worker('read', 'read', reading)];
     for (let i = 0; i < n; i++) this.#toolSub(i);
     // Every subscription, so that the run can wait for all.
     this.expected = 2 * n * SDK_EACH + streams + n;
     this.#roamers(all);
+  }
+
+  #devices() {
+    const { seed, store } = this.run.options;
+    this.run.checker.mqtt.expect(TRAVELLERS, TRAVELLERS.map((who) => `load/${who}`));
+    return this.#worker('mqtt', 'mqtt', { travellers: TRAVELLERS, roamMs: ROAM_MS, seed, mayForget: store !== 'always' });
+  }
+
+  /** The MQTT devices that stay at one peer die. home() brings new ones. */
+  bury() {
+    this.devices.stdin.write('bury\n');
   }
 
   #roamers(all) {

@@ -12,6 +12,7 @@ import { UPLINKS } from './uplink.mjs';
 export const API_KEY = 'the-API-key-of-chaos';
 export const API_HEADERS = { 'X-API-Key': API_KEY };
 export const FALSE_DISK = join(binDir, 'false_disk.so'); // records what a power cut would leave
+const MQTT = ['--set', 'mqtt.namespace=@mqtt', '--set', 'namespaces.@mqtt.history_size=20000'];
 
 export class Peer {
   /** @hasDisk: the peer gets a data directory, unless the run keeps everything in memory. */
@@ -68,7 +69,7 @@ export class Peer {
 
   start() {
     const room = ['--set', 'store.max_memory=1GiB', '--set', 'namespaces..history_size=200000'];
-    const program = [dunlind, '--config', this.file, ...(this.run.options.uneven ? room : [])];
+    const program = [dunlind, '--config', this.file, ...(this.run.hasMqtt ? MQTT : []), ...(this.run.options.uneven ? room : [])];
     if (this.host !== this.address) program.push('--set', `admin.listen=${this.host}:7948`);
     const preloads = this.dir === undefined ? [] : [FALSE_DISK];
     if (this.dir !== undefined) program.push('--set', `store.dir=${this.dir}`, '--set', `store.sync=${this.run.options.store}`);

@@ -69,6 +69,7 @@ function recordOf(run) {
     `- Binary: \`${version}\``,
     `- Machine: ${cpus().length} x ${cpus()[0].model.trim()}, ${gib} GiB, Linux ${release()}`,
     `- Faults injected: ${sum.faults}; messages acknowledged: ${sum.acked}; deliveries: ${sum.delivered}`,
+    `- Besides those, MQTT publishes acknowledged: ${sum.mqtt_acked}; MQTT deliveries: ${sum.mqtt_delivered}`,
     `- **Lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reports: ${sum.misled}.** Violations of the other requirements: ${sum.broken}.`,
     ...(run.kafka === undefined ? [] : [kafkaLine(run.kafka.sum())]),
     ...[...broken, ...checker.problems].map((line) => `- **Broken:** ${line}`),

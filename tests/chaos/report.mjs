@@ -226,6 +226,8 @@ export class Report {
       publish_gap_ms: few(quantiles(all.flatMap((kind) => kind.gaps))),
       resume_ms: few(quantiles(all.flatMap((kind) => kind.resumes))),
       delivered: checker.deliveredCount,
+      mqtt_acked: checker.mqtt.acked.length,
+      mqtt_delivered: checker.mqtt.deliveries,
       gaps_told: checker.gapsTold,
       majority_losses: checker.majorityLosses,
       lost_told: checker.lostTold,

@@ -70,6 +70,52 @@ function verdict(c) {
   return [c.lost, c.duplicated, c.reordered, c.misled];
 }
 
+/** MQTT's messages 1 to 3 were acknowledged, and the session b gets @numbers. Message n was sent at the time n. */
+function session({ mqtt }, numbers, more) {
+  mqtt.expect(['b'], ['t']);
+  for (const n of [1, 2, 3]) mqtt.ack({ topic: 't', n, sentAt: n });
+  for (const [i, n] of numbers.entries()) mqtt.delivered({ who: 'b', topic: 't', n, sentAt: n, qos: 2, packetId: n, ...more?.[i] });
+}
+
+/** A device was online at the time 2, and must end as @ends. The cluster has retained @state. */
+function presence({ mqtt }, ends, state) {
+  mqtt.online({ who: 'd', ends, t: 2 });
+  if (state !== undefined) mqtt.retained({ who: 'd', state });
+}
+
+/** A majority lost its memory between the times @from and @to. */
+function forgot(c, from, to) {
+  c.mqtt.wentOn(from, from);
+  c.majorityLost();
+  c.mqtt.wentOn(to, to);
+  return c;
+}
+
+const MQTT_STORIES = [
+  ['repeats are allowed', (c) => session(c, [1, 2, 1, 2, 3]), [0, 0, 0]],
+  ['a missing message is lost', (c) => session(c, [1, 3]), [1, 0, 0]],
+  ['a session that got nothing lost all', (c) => session(c, []), [3, 0, 0]],
+  ['a late first delivery is out of order', (c) => session(c, [1, 3, 2]), [0, 0, 1]],
+  ['QoS 2 may not be committed twice', (c) => session(c, [1, 2, 3, 3], { 3: { packetId: 4 } }), [0, 1, 0]],
+  ['QoS 1 may', (c) => session(c, [1, 2, 3, 3], { 2: { qos: 1 }, 3: { qos: 1, packetId: 4 } }), [0, 0, 0]],
+  ['a gap needs a loss of memory', (c) => session(c, [1, 2, 3], { 1: { gap: true } }), [0, 0, 0, 1]],
+  ['a loss of memory excuses its time', (c) => session(forgot(c, 0, 3), [3, 2, 2], { 2: { packetId: 4, gap: true } }), [0, 0, 0]],
+  ['but nothing before or after', (c) => session(forgot(c, 1, 2), []), [2, 0, 0]],
+  ['a dead device is offline', (c) => presence(c, 'offline', 'offline'), [0, 0, 0]],
+  ['a connected device may not be offline', (c) => presence(c, 'online', 'offline'), [0, 0, 0, 1]],
+  ['nor missing after a loss of memory', (c) => presence(forgot(c, 1, 3), 'online'), [0, 0, 0, 1]],
+  ['a dead device may be missing then', (c) => presence(forgot(c, 1, 3), 'offline'), [0, 0, 0]],
+  ['but not online', (c) => presence(forgot(c, 1, 3), 'offline', 'online'), [0, 0, 0, 1]],
+  ['nor missing if it came later', (c) => presence(forgot(c, 0, 1), 'offline'), [0, 0, 0, 1]],
+].map(([name, play, want]) => [
+  `MQTT: ${name}`,
+  (c) => {
+    give(c, 1, 2, 3, 4, 5);
+    play(c);
+  },
+  want,
+]);
+
 const STORIES = [
   ['nothing is wrong', (c) => give(c, 1, 2, 3, 4, 5), [0, 0, 0]],
   ['a step over one message is a loss', (c) => give(c, 1, 2, 4, 5), [1, 0, 0]],
@@ -409,7 +455,7 @@ const STORIES = [
 
 const found = new Set();
 
-for (const [name, play, want, counts = {}] of STORIES) {
+for (const [name, play, want, counts = {}] of [...STORIES, ...MQTT_STORIES]) {
   test(name, () => {
     const c = calm(5);
     play(c);

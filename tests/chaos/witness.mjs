@@ -20,4 +20,8 @@ export function testify(event, { checker, report, often = () => true, roams = ()
   else if (e === 'gap') checker.gap(who, channel, event);
   else if (e === 'down' && roams(who)) report.roams(who, t, false);
   else if (e === 'down') report.down(who);
+  else if (e === 'mqtt_ack') checker.mqtt.ack(event);
+  else if (e === 'mqtt_got') checker.mqtt.delivered(event);
+  else if (e === 'mqtt_online') checker.mqtt.online(event);
+  else if (e === 'mqtt_retained') checker.mqtt.retained(event);
 }

@@ -1,0 +1,99 @@
+// The checker's part for MQTT, whose clients see neither offsets nor epochs. checker.mjs has the rules and the counts.
+// (1) Every subscriber gets every acknowledged message. Repeats are allowed, but first deliveries are in order.
+// (2) A publish with QoS 2 is committed once. A packet identifier follows from the offset, so a second commit has another.
+// (3) At the end, the retained presence of a connected device is "online", and that of a dead one "offline".
+// (4) If a majority loses its memory, (1) and (2) do not hold for the messages of that time, and the presence of a dead
+//     device may be gone. It must never be "online".
+export class MqttChecker {
+  acked = []; // { topic, n, sentAt, during }
+  deliveries = 0;
+  #streams = new Map(); // who, topic -> { who, topic, got, last, sentAt }
+  #packetIds = new Map(); // topic, n -> the packet identifiers of a message with QoS 2
+  #devices = new Map(); // who -> { ends, onlineAt }
+  #retained = new Map(); // who -> state
+  #losses = []; // { from, to }: when the messages were sent that a loss of memory excuses
+  #safeUntil = -Infinity; // Every subscriber is past the messages that were sent until then.
+
+  /** @problem(rule, text, n, during) records a finding; @during() is the kind of fault that goes on. */
+  constructor(problem, during) {
+    Object.assign(this, { problem, during });
+  }
+
+  /** Every one of @subscribers is to get the messages of all @topics. */
+  expect(subscribers, topics) {
+    for (const who of subscribers)
+      for (const topic of topics) this.#streams.set(`${who} ${topic}`, { who, topic, got: new Set(), last: 0, sentAt: -Infinity });
+  }
+
+  majorityLost() {
+    this.#losses.push({ from: this.#safeUntil, to: Infinity });
+  }
+
+  /** All peers have been well since @from, and at @now silentSince(@from) is empty. */
+  wentOn(from, now) {
+    this.#safeUntil = from;
+    for (const loss of this.#losses) loss.to = Math.min(loss.to, now);
+  }
+
+  #isExcused(sentAt) {
+    return this.#losses.some(({ from, to }) => from < sentAt && sentAt <= to);
+  }
+
+  ack({ topic, n, sentAt }) {
+    this.acked.push({ topic, n, sentAt, during: this.during() });
+  }
+
+  delivered({ who, topic, n, sentAt, qos, packetId, gap }) {
+    const stream = this.#streams.get(`${who} ${topic}`);
+    const text = `${who} ${topic}: ${n}`;
+    this.deliveries++;
+    if (!this.#isExcused(sentAt)) {
+      if (gap) this.problem('told of a gap, but nothing was lost', text);
+      if (n < stream.last && !stream.got.has(n)) this.problem('an MQTT message first came after a later one', `${text} after ${stream.last}`);
+      if (qos === 2) this.#committed(`${topic}: ${n}`, packetId);
+    }
+    stream.got.add(n);
+    stream.last = Math.max(stream.last, n);
+    stream.sentAt = Math.max(stream.sentAt, sentAt);
+  }
+
+  #committed(message, packetId) {
+    const ids = this.#packetIds.get(message) ?? [];
+    if (ids.includes(packetId)) return;
+    this.#packetIds.set(message, [...ids, packetId]);
+    if (ids.length > 0) this.problem('a publish with QoS 2 was committed twice', `${message} as packets ${ids} and ${packetId}`);
+  }
+
+  /** The "online" of @who was acknowledged at @t. Its presence at the end of the run must be @ends. */
+  online({ who, ends, t }) {
+    this.#devices.set(who, { ends, onlineAt: t });
+  }
+
+  retained({ who, state }) {
+    this.#retained.set(who, state);
+  }
+
+  /** The subscriptions that have no message which was sent after @from. */
+  silentSince(from) {
+    return [...this.#streams].filter(([, { sentAt }]) => sentAt <= from).map(([key]) => key);
+  }
+
+  /** What would be wrong if the run ended now, as arguments of problem(). */
+  unsettled() {
+    const found = [];
+    const owed = this.acked.filter(({ sentAt }) => !this.#isExcused(sentAt));
+    for (const { who, topic, got } of this.#streams.values()) {
+      const missing = owed.filter((one) => one.topic === topic && !got.has(one.n));
+      if (missing.length === 0) continue;
+      const text = `${who} ${topic}: ${missing.slice(0, 8).map(({ n }) => n)}`;
+      found.push(['a persistent session missed an acknowledged message', text, missing.length, missing[0].during]);
+    }
+    for (const [who, { ends, onlineAt }] of this.#devices) {
+      const state = this.#retained.get(who);
+      const mayBeGone = ends === 'offline' && this.#losses.some(({ to }) => onlineAt <= to);
+      if (state === ends || (state === undefined && mayBeGone)) continue;
+      found.push(['a retained presence is wrong', `${who} is ${state ?? 'missing'}, not ${ends}`]);
+    }
+    return found;
+  }
+}
