@@ -14,10 +14,9 @@
 enum { GUESTS_BUSY_MAX = 16 /* guests examined to find one that can be closed */ };
 
 struct conn {
-    uv_poll_t poll;
+    uv_poll_t poll; /* its `data` is the struct conns, which saves a step of malloc */
     struct stream stream;
     struct session session;
-    struct conns *all;
     struct dun_list_node node;    /* in `clients` or `guests` */
     struct dun_list_node waiting; /* linked while it waits to be read from */
     struct dun_list_node use;     /* in `beginning`, `spared`, `warm` or none */
@@ -31,6 +30,11 @@ struct conn {
     bool closing : 1, shut : 1;
 };
 
+static struct conns *conns_of(const struct conn *c)
+{
+    return c->poll.data;
+}
+
 void conns_time(struct conns *cs)
 {
     hub_time_us(cs->hub, dun_clock_mono_us(), dun_clock_wall_ms());
@@ -40,8 +44,8 @@ void conns_time(struct conns *cs)
 
 static void wait_for_turn(struct conn *c)
 {
-    dun_list_append(&c->all->waiting, &c->waiting);
-    c->all->waiting_count++;
+    dun_list_append(&conns_of(c)->waiting, &c->waiting);
+    conns_of(c)->waiting_count++;
 }
 
 static void wait_no_more(struct conn *c)
@@ -49,26 +53,26 @@ static void wait_no_more(struct conn *c)
     if (!dun_list_linked(&c->waiting)) return;
     dun_list_remove(&c->waiting);
     c->passed_over = false;
-    c->all->waiting_count--;
+    conns_of(c)->waiting_count--;
 }
 
 static void move_to_clients(struct conn *c)
 {
     c->guest = false;
     dun_list_remove(&c->node);
-    dun_list_prepend(&c->all->clients, &c->node);
+    dun_list_prepend(&conns_of(c)->clients, &c->node);
 }
 
 static void move_to_last_guest(struct conn *c)
 {
     c->guest = true;
     dun_list_remove(&c->node);
-    dun_list_append(&c->all->guests, &c->node);
+    dun_list_append(&conns_of(c)->guests, &c->node);
 }
 
 static struct conn_queue *queue_of(struct conn *c, bool begun)
 {
-    return begun ? &c->all->warm : c->spared ? &c->all->spared : &c->all->beginning;
+    return begun ? &conns_of(c)->warm : c->spared ? &conns_of(c)->spared : &conns_of(c)->beginning;
 }
 
 static struct conn *oldest_in(const struct conn_queue *q)
@@ -96,13 +100,14 @@ dun_err conns_take_share(struct session *s, bool is_new)
     struct conn *c = DUN_CONTAINER(s, struct conn, session);
     DUN_ASSERT(c->share == NULL);  /* a proxy is trusted */
     if (c->closing) return DUN_OK; /* nobody would give it back */
-    return addr_quota_take_relayed(c->all->quota, &s->ip, is_new, dun_clock_mono_ms(), &c->share);
+    return addr_quota_take_relayed(conns_of(c)->quota, &s->ip, is_new, dun_clock_mono_ms(),
+                                   &c->share);
 }
 
 void conns_give_share(struct session *s)
 {
     struct conn *c = DUN_CONTAINER(s, struct conn, session);
-    addr_quota_give(c->all->quota, c->share, dun_clock_mono_ms());
+    addr_quota_give(conns_of(c)->quota, c->share, dun_clock_mono_ms());
     c->share = NULL;
 }
 
@@ -110,9 +115,9 @@ void conns_give_share(struct session *s)
 
 static void on_closed(uv_handle_t *h)
 {
-    struct conn *c = h->data;
+    struct conn *c = DUN_CONTAINER((uv_poll_t *)h, struct conn, poll);
     dun_list_remove(&c->node);
-    conns_time(c->all);
+    conns_time(conns_of(c));
     session_deinit(&c->session);
     proxied_destroy(c->header);
     dun_free(c);
@@ -120,7 +125,7 @@ static void on_closed(uv_handle_t *h)
 
 static void close_conn(struct conn *c)
 {
-    struct conns *cs = c->all;
+    struct conns *cs = conns_of(c);
     if (c->closing) return;
     c->closing = true;
     wait_no_more(c);
@@ -191,7 +196,7 @@ static bool read_header(struct conn *c)
 
 static void rest(struct conn *c)
 {
-    leave_queue(c, &c->all->warm);
+    leave_queue(c, &conns_of(c)->warm);
     c->stream.ops->rest(&c->stream);
 }
 
@@ -213,7 +218,7 @@ static void make_room_for_handshake(struct conns *cs)
  * the heap, which the system never gets back. */
 static void touch(struct conn *c, bool had_begun)
 {
-    struct conns *cs = c->all;
+    struct conns *cs = conns_of(c);
     if (c->closing) return;
     if (c->stream.ops->rest == NULL) { /* also one that has just changed its ops */
         leave_queue(c, queue_of(c, had_begun));
@@ -256,7 +261,7 @@ static bool outlives_reset(const struct session *s)
 
 static void read_once(struct conn *c)
 {
-    struct conns *cs = c->all;
+    struct conns *cs = conns_of(c);
     struct session *s = &c->session;
     bool had_begun = c->stream.begun;
     size_t len = 0;
@@ -363,8 +368,8 @@ void conns_write(struct conns *cs)
 
 static void on_ready(uv_poll_t *poll, int status, int events)
 {
-    struct conn *c = poll->data;
-    struct conns *cs = c->all;
+    struct conn *c = DUN_CONTAINER(poll, struct conn, poll);
+    struct conns *cs = conns_of(c);
     if (status < 0) { /* a broken connection; libuv has stopped polling */
         events = c->events;
         c->events = 0;
@@ -394,13 +399,12 @@ dun_err conns_open(struct conns *cs, struct stream stream, const struct protocol
         cs->hub->clients.refused++;
     }
     struct conn *c = dun_calloc(1, sizeof *c);
-    c->all = cs;
     c->share = from->share;
     c->header = header;
     c->stream = stream;
     int e = uv_poll_init(cs->uv, &c->poll, stream.fd);
     DUN_ASSERT(e == 0); /* a socket can be polled */
-    c->poll.data = c;
+    c->poll.data = cs;
     dun_fds_hide(stream.fd);
     move_to_last_guest(c);
     cs->count++;

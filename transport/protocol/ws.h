@@ -10,8 +10,8 @@
 
 /* The first member of s->state. */
 struct proto_ws {
-    bool deflate;                    /* both sides may compress messages */
     struct dun_rate_window inflated; /* bytes that came compressed, each second */
+    bool deflate;                    /* both sides may compress messages */
     bool throttled;                  /* over that rate: input waits for proto_ws_tick() */
     bool binary;                     /* the kind of our messages; else they are text */
     bool binary_only;                /* a text message from the client closes the connection */

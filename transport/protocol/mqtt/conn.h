@@ -37,6 +37,9 @@ struct mqtt_work {
     uint32_t first_reply;   /* the tag of the first one in `replies` */
     uint32_t replies_sent;  /* so many at the front are done */
     struct dun_u16_set unreleased;
+    uint16_t received; /* publishes that count towards MQTT_RECEIVE_MAX */
+    /* The topics of its MQTT_ALIASES_MAX aliases; NULL until the first. */
+    struct dun_blob **aliases;
     /* subs.c and subscribe.c */
     struct dun_list requests, unplaced;
     struct dun_list failed; /* subscriptions to be placed again at the next timer */
@@ -48,25 +51,22 @@ struct mqtt_work {
 
 struct mqtt_conn {
     struct proto_ws ws; /* first, see ws.h */
+    uint32_t packet_max;
     struct identity who;
     struct session *session;
     struct dun_map_node node; /* in the worker's `conns`; its hash is the connection's id */
     struct dun_blob *client, *acl;
     struct mqtt_work *work; /* may be NULL */
-    struct dun_blob *
-        *aliases; /* the topics of its MQTT_ALIASES_MAX aliases; NULL until the first */
     struct dun_list subs;
     uint64_t sent_to;   /* the highest offset that it was sent with QoS 1 */
     uint64_t number;    /* the next running number */
     uint64_t publisher; /* a hash of its user and client id, for No Local */
     uint64_t heard_ms;
     struct dun_rate_window commands;
-    uint32_t packet_max;
     uint32_t expiry_s;                  /* not 0: its session is persistent */
     uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
     uint16_t keep_alive_s, window_max, sub_count;
     uint16_t unanswered; /* requests to the cluster */
-    uint16_t received;   /* publishes that count towards MQTT_RECEIVE_MAX */
     uint8_t version;     /* enum mqtt_version; 0 until its CONNECT has named one */
     uint8_t state;       /* enum mqtt_state */
     bool over_ws : 1, wants_problems : 1;

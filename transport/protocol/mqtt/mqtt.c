@@ -298,11 +298,11 @@ static void deinit(struct session *s)
         dun_buf_deinit(&c->work->takeover);
         dun_buf_deinit(&c->work->replies);
         dun_u16_set_deinit(&c->work->unreleased);
+        for (size_t i = 0; c->work->aliases != NULL && i < MQTT_ALIASES_MAX; i++)
+            dun_blob_unref(c->work->aliases[i]);
+        dun_free(c->work->aliases);
         dun_free(c->work);
     }
-    for (size_t i = 0; c->aliases != NULL && i < MQTT_ALIASES_MAX; i++)
-        dun_blob_unref(c->aliases[i]);
-    dun_free(c->aliases);
     proto_ws_deinit(s);
     identity_deinit(&c->who);
     dun_blob_unref(c->client);

@@ -46,7 +46,7 @@ static void send_reply(struct mqtt_conn *c, const struct reply *r)
         return;
     }
     if (failed && r->type == MQTT_PUBREC) (void)dun_u16_set_remove(&c->work->unreleased, r->id);
-    if (c->received != 0 && (failed || r->type != MQTT_PUBREC)) c->received--;
+    if (c->work->received != 0 && (failed || r->type != MQTT_PUBREC)) c->work->received--;
     struct mqtt_problem problem = {r->problem.reason, mqtt_explain(c, r->problem.why, 0)};
     mqtt_write_ack(mqtt_packet(c), c->version, r->type, r->id, problem);
     mqtt_send(c, 0);
@@ -109,12 +109,13 @@ static bool resolve_alias(struct mqtt_conn *c, uint16_t alias, struct mqtt_messa
 {
     struct mqtt_problem problem = {MQTT_BAD_ALIAS, "a topic alias may be at most 64"};
     if (alias <= MQTT_ALIASES_MAX) {
-        if (c->aliases == NULL)
-            c->aliases = dun_calloc(MQTT_ALIASES_MAX, sizeof(struct dun_blob *));
+        struct mqtt_work *w = mqtt_work(c);
+        if (w->aliases == NULL)
+            w->aliases = dun_calloc(MQTT_ALIASES_MAX, sizeof(struct dun_blob *));
         /* A longer topic is refused all the same, and must not take more memory. */
         size_t len = m->topic.len < DUN_CHANNEL_MAX ? m->topic.len : DUN_CHANNEL_MAX;
-        if (len != 0) dun_blob_set(&c->aliases[alias - 1], dun_slice(m->topic.data, len));
-        m->topic = dun_blob_text(c->aliases[alias - 1]);
+        if (len != 0) dun_blob_set(&w->aliases[alias - 1], dun_slice(m->topic.data, len));
+        m->topic = dun_blob_text(w->aliases[alias - 1]);
         if (m->topic.len != 0) return true;
         problem = (struct mqtt_problem){MQTT_PROTOCOL_ERROR,
                                         "this connection has not set the topic alias"};
@@ -135,7 +136,7 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
         return true;
     }
     if (!mqtt_conn_may_submit(c)) return false;
-    if (m.qos != 0 && c->version == MQTT_5 && c->received++ == MQTT_RECEIVE_MAX) {
+    if (m.qos != 0 && c->version == MQTT_5 && mqtt_work(c)->received++ == MQTT_RECEIVE_MAX) {
         mqtt_conn_refuse(c, m.topic,
                          (struct mqtt_problem){MQTT_RECEIVE_MAX_EXCEEDED,
                                                "the client has too many unreleased messages"});
