@@ -1,6 +1,5 @@
 // MQTT's wills and connections when a peer dies or freezes, when a fleet connects at once, and under the operator's tools.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { dunlin, pick } from '../lib/env.mjs';
 import { total } from '../lib/idlers.mjs';
 import { channelOf, MqttClient, mqttClient, mqttSocket, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
@@ -129,12 +128,10 @@ story('a frozen edge and a frozen primary wake, and change nothing', async () =>
 });
 
 story('a fleet connects, subscribes and publishes at once, and nobody is turned away', async () => {
-  const openFiles = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))[1]);
-  const count = Math.min(pick(500, 3000, 100_000), openFiles - 1000);
-  // One address and port can take only as many connections as there are ephemeral ports.
-  const edges = Math.ceil(count / 20_000);
+  // A fleet of 100,000 needs several processes, and is W17 of scripts/rivals.
+  const count = pick(500, 3000, 15_000);
   // Voters that wait for the CPU lose contact, and close connections. Only the full run has the machine to itself.
-  const cluster = await startMqtt({ peers: pick(1, 1, 3), edges, config: CONFIG });
+  const cluster = await startMqtt({ peers: pick(1, 1, 3), edges: 1, config: CONFIG });
   const watcher = await watch(cluster.peers[0]);
   const ids = range(count).map((i) => `d${i}`);
   const clients = [];

@@ -76,10 +76,8 @@ conforms('no peer leaves a new subscriber with a stale retained message', null, 
     const filter = text < 20 ? `${t}/+` : `${t}/state`;
     await Promise.all(clients.map(async (client) => {
       await client.subscribe(filter);
-      // A peer may learn of the commit after the SUBSCRIBE. Then the previous value comes first.
-      let message = await client.take('publish');
-      if (message.text === `${text - 1}`) message = await client.take('publish');
-      assert.equal(message.text, text, `at ${client.peer.name}`);
+      const message = await client.take('publish');
+      assert.deepEqual([message.text, message.retain], [text, true], `at ${client.peer.name}`);
       await client.unsubscribe(filter);
     }));
   }
