@@ -5,7 +5,9 @@
 #include "base/limits.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
+#include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
+#include "transport/codec/utf8.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,6 +20,21 @@ struct values_tool {
     bool removes, dry_run, all;
     uint64_t count, count_max;
 };
+
+/* Writes data that is not JSON as `dunlin sub` does. */
+static void write_bytes(struct dun_buf *line, struct dun_slice base64)
+{
+    struct dun_buf bytes = {0};
+    dun_buf_reserve(&bytes, base64.len + 1);
+    if (base64_read(base64, BASE64_PADDED, bytes.data, bytes.cap, &bytes.len) &&
+        utf8_valid(dun_buf_view(&bytes))) {
+        json_write_string(line, dun_buf_view(&bytes));
+    } else {
+        dun_buf_str(line, "base64:");
+        dun_buf_slice(line, base64);
+    }
+    dun_buf_deinit(&bytes);
+}
 
 /* @item is a value, or in a removal the name of a channel. */
 static void print_item(const struct values_tool *t, struct dun_slice item)
@@ -35,8 +52,11 @@ static void print_item(const struct values_tool *t, struct dun_slice item)
     }
     if (!t->server.json && !t->removes) {
         struct dun_slice data = field(item, "data");
-        dun_buf_str(&line, data.len > 0 ? " " : " base64:");
-        dun_buf_slice(&line, data.len > 0 ? data : field_text(item, "b64data"));
+        dun_buf_byte(&line, ' ');
+        if (data.len > 0)
+            dun_buf_slice(&line, data);
+        else
+            write_bytes(&line, field_text(item, "b64data"));
     }
     table_safe_text(&safe, dun_buf_view(&line));
     dun_buf_byte(&safe, '\n');
@@ -99,6 +119,7 @@ int dunlin_values(int argc, char **argv)
     const struct args_opt opts[] = {
         ARGS_SERVER_OPTS(t.server),
         ARGS_API_KEY_OPT(t.server),
+        ARGS_UNUSED_TOKEN_OPT,
         {"channel", OPT_TEXT, "CHANNEL", "the value of this channel", &t.channel, 0, 0},
         {"prefix", OPT_TEXT, "TEXT", "the channels that begin so, as price:", &t.prefix, 0, 0},
         {"pattern", OPT_TEXT, "PATTERN", "the channels that match, as '@iot:+/temp'", &t.pattern, 0,
