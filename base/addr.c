@@ -82,6 +82,8 @@ static const char *parse(const char *text, enum dun_addr_use use, struct dun_add
     if (wrong != NULL) return wrong;
     if (use != DUN_ADDR_URL && strlen(text) > DUN_ADDR_MAX)
         return "the address is longer than 127 bytes";
+    if (use == DUN_ADDR_LISTEN && text[0] != '\0' && text[strspn(text, "0123456789")] == '\0')
+        return "a port needs a colon; write \":PORT\", or HOST:PORT";
     if (text[0] == '[') {
         wrong = check_v6(a->host, use);
     } else if (use == DUN_ADDR_LISTEN && (a->host[0] == '\0' || strcmp(a->host, "*") == 0)) {

@@ -237,6 +237,9 @@ int dunlin_disconnect(int argc, char **argv)
         !server_api_check("disconnect", "--client", client, DUN_TOKEN_MAX) ||
         !server_api_check("disconnect", "--reason", reason, DUN_TOKEN_MAX))
         return EXIT_USAGE;
+    if (client != NULL && strlen(client) != strlen("00000000-0000-0000-0000-000000000000"))
+        (void)args_fail(EXIT_FINE, "disconnect: --client takes a connection's UUID, not an MQTT "
+                                   "client id; dunlin connections lists both");
     struct json_obj request = json_obj_begin(&body);
     write_given(&request, "user", user);
     write_given(&request, "client", client);

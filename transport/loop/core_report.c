@@ -174,9 +174,9 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
     log_refused_certificates(r, &t.refused, now);
     if (t.failed == r->tls_failed || !dun_log_due(&r->tls_log, now, SECRETS_AGAIN_MS)) return;
     dun_log(r->l->config.log, DUN_LOG_INFO,
-            "tls_refused name=%s count=%llu last=\"%s\" remedy=\"if clients complain: they need "
-            "TLS 1.2 or later, and have "
-            "to trust who signed client.tls.cert\"",
+            "tls_refused name=%s count=%llu last=\"%s\" remedy=\"if clients complain: they must "
+            "use TLS, in version 1.2 or later, and "
+            "trust who signed client.tls.cert\"",
             r->nc->name, (unsigned long long)(t.failed - r->tls_failed), t.why);
     r->tls_failed = t.failed;
 }

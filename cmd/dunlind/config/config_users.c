@@ -234,12 +234,21 @@ void config_users_read_hashes(struct config *c, const char *path, char *text)
 
 /* ---- the table ---- */
 
+static bool has_level(const char *filter, const char *level)
+{
+    for (struct dun_slice rest = dun_slice_str(filter); rest.len != 0;)
+        if (dun_slice_is(dun_slice_take(&rest, '/'), level)) return true;
+    return false;
+}
+
 static const char *filter_mistake(const struct config *c, const struct hub_namespace *ns,
                                   const char *filter)
 {
     if (!utf8_valid(dun_slice_str(filter))) return "write it in UTF-8";
     if (dun_slice_starts(dun_slice_str(filter), "$share/"))
         return "leave out $share/NAME/, since the filter after it decides";
+    if (has_level(filter, "%c") || has_level(filter, "%u"))
+        return "write {client} for Mosquitto's %c, and {user} for its %u";
     return config_pattern_mistake(c, ns, filter);
 }
 
@@ -256,6 +265,11 @@ static void write_list(struct config *c, const struct hub_namespace *ns, const s
         if (mistake != NULL)
             config_fault(c, &list->at, CONFIG_USERS_KEY ".%s.acl.%s: \"%.80s\": %s", u->name,
                          rights[right], filter, mistake);
+        if (has_level(filter, "*"))
+            config_warn(c, &list->at,
+                        CONFIG_USERS_KEY ".%s.acl.%s: \"%.80s\": * is no wildcard; write + for one "
+                                         "level, or # for all below",
+                        u->name, rights[right], filter);
         channel.len = 0;
         dun_buf_printf(&channel, "%s:", ns->store.name);
         dun_buf_str(&channel, filter);

@@ -390,6 +390,12 @@ static void unknown_key(const struct file *f, const char *section, const char *n
     }
     char whole[KEY_TEXT_MAX], top[KEY_TEXT_MAX];
     snprintf(whole, sizeof whole, "%s%s%s", section, section[0] != '\0' ? "." : "", name);
+    if (strcmp(whole, "mqtt.acl_file") == 0) {
+        config_fault(f->c, &at,
+                     "Mosquitto's acl_file cannot be read; give each user an acl in mqtt.users or "
+                     "mqtt.users_file");
+        return;
+    }
     const char *meant = config_key_like(whole), *dot;
     if (meant == NULL) meant = config_key_like(name);
     if (meant == NULL && section[0] == '\0') meant = top_like(name, top);

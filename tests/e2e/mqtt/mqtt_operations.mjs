@@ -1,8 +1,9 @@
 // What operators see of MQTT, and how they list and remove its sessions.
 import assert from 'node:assert/strict';
+import tls from 'node:tls';
 import { dunlin, pick } from '../lib/env.mjs';
 import { api, call } from '../lib/http.mjs';
-import { mqttClient, startMqtt } from '../lib/mqtt.mjs';
+import { mqttClient, mqttSocket, startMqtt } from '../lib/mqtt.mjs';
 import { run, startCluster, story } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
@@ -114,6 +115,15 @@ story('a batch lists and removes in its order', async () => {
   const [before, ...rest] = (await api(n2, 'batch', { commands }, withKey('admin'))).json().replies;
   assert.equal(before.sessions.sessions[0].client_id, client.clientId);
   assert.deepEqual(rest, [{ sessions_remove: { removed: true } }, { sessions: { sessions: [] } }]);
+});
+
+story("a newcomer's mistake gets a line that names it", async () => {
+  const connack = await (await mqttSocket(n1)).connect({ ...ANN, password: 'wrong' });
+  assert.deepEqual([connack.code, connack.properties?.reasonString], [0x86, undefined]);
+  await n1.logged(/password of this user is wrong/);
+  tls.connect({ host: '127.0.0.1', port: n1.ports.mqtt }).on('error', () => {});
+  await n1.logged(/speaks TLS at the plain port/);
+  assert.match((await tool(n1, 'disconnect', '--client', 'door')).stderr, /not an MQTT client id/);
 });
 
 story('a refusal says what to change', async () => {

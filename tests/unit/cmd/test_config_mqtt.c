@@ -143,6 +143,8 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
         {USERS("a: {password: x, acl: {publish: ['@m:a']}}"), "leave out the namespace"},
         {USERS("a: {password: x, acl: {publish: ['{id}']}}"), "are {user} and {client}"},
         {USERS("a: {password: x, acl: {subscribe: [$share/g/a]}}"), "leave out $share"},
+        {USERS("a: {password: x, acl: {publish: ['a/%c/#']}}"), "write {client}"},
+        {USERS("a: {password: x, acl: {publish: ['%u']}}"), "{user} for its %u"},
     };
     (void)state;
     write_file("plain", "# users\na:hunter2\n");

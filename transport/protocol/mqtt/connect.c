@@ -63,7 +63,12 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     }
     dun_err e = publish_prepare(c->session->hub, &q, &p);
     if (e != DUN_OK) {
-        if (mqtt_is_refusal(e, &problem))
+        if (e == DUN_E_DENIED)
+            mqtt_conn_refuse(c, will->topic,
+                             (struct mqtt_problem){MQTT_NOT_AUTHORIZED,
+                                                   "neither the user's acl nor the namespace's "
+                                                   "options allow the topic of its will"});
+        else if (mqtt_is_refusal(e, &problem))
             mqtt_conn_refuse(c, will->topic, problem);
         else
             mqtt_conn_fail(c, e);

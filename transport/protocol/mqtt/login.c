@@ -70,7 +70,12 @@ static void put_off(struct mqtt_conn *c, const char *why)
     mqtt_conn_close(c, problem);
 }
 
-static const char bad_login[] = "the user name, password or token is wrong";
+/* Only the log says @why, because a stranger must not learn which users exist. */
+static void refuse_quietly(struct mqtt_conn *c, const struct mqtt_connect *p, const char *why)
+{
+    c->wants_problems = false;
+    refuse(c, p, MQTT_BAD_LOGIN, why);
+}
 
 static void act_on(struct mqtt_conn *c, const struct mqtt_connect *p, enum login_result r,
                    const struct verdict *verdict)
@@ -82,7 +87,7 @@ static void act_on(struct mqtt_conn *c, const struct mqtt_connect *p, enum login
     case LOGIN_TERMS_ENDED:
         refuse(c, p, MQTT_BAD_LOGIN, "the token or the grant has expired");
         return;
-    case LOGIN_TOKEN_INVALID: refuse(c, p, MQTT_BAD_LOGIN, bad_login); return;
+    case LOGIN_TOKEN_INVALID: refuse_quietly(c, p, "the password is no valid token"); return;
     case LOGIN_TOKEN_ANONYMOUS:
         refuse(c, p, MQTT_NOT_AUTHORIZED, "the token names no user");
         return;
@@ -96,7 +101,7 @@ static void act_on(struct mqtt_conn *c, const struct mqtt_connect *p, enum login
         return;
     case LOGIN_NO_CREDENTIALS:
         if (p->has_user || p->has_password)
-            refuse(c, p, MQTT_BAD_LOGIN, bad_login);
+            refuse_quietly(c, p, "this user is not listed; a new one needs a reload");
         else
             refuse(c, p, MQTT_NOT_AUTHORIZED, "this server needs a user name and a password");
         return;
@@ -158,7 +163,10 @@ static bool log_in_by_password(struct mqtt_conn *c, const struct mqtt_connect *p
     enum mqtt_user_verdict verdict =
         r == LOGIN_GRANTED ? check_password(c, p, &listed) : MQTT_USER_UNKNOWN;
     if (verdict == MQTT_USER_GRANTED) q.known = &listed;
-    if (verdict == MQTT_USER_WRONG_PASSWORD) r = LOGIN_TOKEN_INVALID;
+    if (verdict == MQTT_USER_WRONG_PASSWORD) {
+        refuse_quietly(c, p, "the password of this user is wrong");
+        return false;
+    }
     if (r == LOGIN_GRANTED) r = decide(c, p, q, &grant);
     if (r == LOGIN_GRANTED)
         take_grant(c, &grant, q.known != NULL);

@@ -110,9 +110,13 @@ static bool run_packet(struct mqtt_conn *c, struct dun_slice bytes)
 static size_t whole_packet(struct mqtt_conn *c, struct dun_slice bytes)
 {
     size_t len = 0;
-    if (c->state == MQTT_NEW && bytes.data[0] >> 4 != MQTT_CONNECT) {
+    bool is_tls =
+        dun_slice_starts(bytes, "\x16\x03"); /* it would pass for a CONNECT with wrong flags */
+    if (c->state == MQTT_NEW && (is_tls || bytes.data[0] >> 4 != MQTT_CONNECT)) {
         refuse(c, MQTT_PROTOCOL_ERROR,
-               "the first packet is no CONNECT; does the client speak TLS or HTTP here?");
+               is_tls ? "the client speaks TLS at the plain port; see mqtt.tls_listen"
+                      : "the first packet is no CONNECT; WebSocket clients need /mqtt at the "
+                        "client port");
         return 0;
     }
     dun_err e = mqtt_packet_len(bytes, &len);
@@ -122,7 +126,8 @@ static size_t whole_packet(struct mqtt_conn *c, struct dun_slice bytes)
         refuse(c, MQTT_TOO_LARGE, "a CONNECT may have at most 88 KiB");
     else if (e == DUN_OK && c->state == MQTT_CONNECTED &&
              len > hub_max_message_size(c->session->hub->options))
-        refuse(c, MQTT_TOO_LARGE, "the packet is larger than store.max_message_size");
+        refuse(c, MQTT_TOO_LARGE,
+               "the packet is larger than store.max_message_size, which can be at most 1 MiB");
     return e == DUN_OK && c->state != MQTT_ENDED && len <= bytes.len ? len : 0;
 }
 
