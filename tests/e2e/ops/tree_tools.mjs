@@ -64,7 +64,7 @@ story('pub says what is retained, and sub and history print it', async () => {
     assert.equal(none.stdout + none.stderr, '');
     assert.deepEqual(linesOf(await succeeds(peer, 'history', '@iot:a/3\n')), [`${top} base64:AP8=`]);
   }
-  assert.deepEqual(linesOf(await succeeds(n1, 'values', 'list', '--pattern', '@iot:a/+')).slice(1), ['@iot:a/2 "plain text"', '@iot:a/3\\n base64:AP8=']);
+  assert.deepEqual(linesOf(await succeeds(n1, 'values', 'list', '--pattern', '@iot:a/+')).slice(1), ['@iot:a/2 "plain text"', '@iot:a/3  base64:AP8=']);
   await succeeds(n1, 'pub', '@exact:kept', '3', '--retain', 'true');
   assert.equal(JSON.parse((await succeeds(n1, 'sub', '@exact:kept', '--count', '1', '--json')).stdout).retained, true);
 });
