@@ -214,7 +214,7 @@ static inline void fx_commit(struct fx *f)
                                    .created = r.created,
                                    .seq = r.seq == STORE_SEQ_SKIPPED ? 0 : r.seq,
                                    .epoch = r.epoch,
-.tree_head = r.tree_head};
+                                   .tree_head = r.tree_head};
         hub_replied(&f->hub, &reply);
         dun_blob_unref(f->ops[i]);
     }

@@ -160,8 +160,9 @@ static void a_subscription_begins_at_its_read_barrier(void **state)
 static int set_up(void **state)
 {
     (void)state;
-    static const struct hub_namespace namespaces[] = {{.store = {"", 1000, 300000, 0}},
-                                                      {.store = {"@t", 1000, 300000, 0}}};
+    static const struct hub_namespace namespaces[] = {
+        {.store = {.name = "", .history_size = 1000, .history_ttl_ms = 300000}},
+        {.store = {.name = "@t", .history_size = 1000, .history_ttl_ms = 300000}}};
     const struct store_namespace kept[] = {hub_namespace_store(&namespaces[0]),
                                            hub_namespace_store(&namespaces[1])};
     f = fx_create();
