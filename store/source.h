@@ -135,8 +135,8 @@ struct log_waiter {
     bool unlimited;                /* the reader is the server API, so no rate limit applies */
     /* Set to true if the sync succeeds. The source moves `node` to log_host.synced or .unsynced. */
     bool synced;
-    uint64_t
-        tree_head; /* as in the store_result of the barrier that has ended the wait; 0: unknown */
+    /* It comes from the store_result of the barrier that ended the wait, and is 0 if unknown. */
+    uint64_t tree_head;
     /* Only the feed source sets these: when the wait began, and the number of its request that the
      * feed verify its epochs. `ticket` is 0 if the reader's epoch needed no such request. */
     uint64_t since_ms, ticket;

@@ -88,8 +88,8 @@ struct store_result {
     uint64_t origin_boot, request;
     bool resync; /* epochs of channels may have changed: all subscribers must check */
     uint64_t seq, epoch;
-    uint64_t
-        tree_head; /* of a read barrier: the offset of the group's trees at its place in the log */
+    /* For a read barrier, this is the newest offset in the group's trees when it was applied. */
+    uint64_t tree_head;
     struct store_msg *msg; /* new message, borrowed until the next writer call; NULL if none */
     /* The wills and notices that commands for sessions have published, in order; borrowed likewise. */
     struct store_msg *const *derived;
@@ -225,8 +225,8 @@ uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t orig
 /* Reader. Would an operation with this @request, which is not 0, be taken for a repeat? */
 bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot,
                        uint64_t request);
-uint64_t store_tree_head(const struct store *s,
-                         uint32_t group); /* reader; the newest seq in trees */
+/* Reader. The newest offset in the group's trees. */
+uint64_t store_tree_head(const struct store *s, uint32_t group);
 /* Reader. Newest time_ms applied; 0 = none. */
 uint64_t store_group_clock(const struct store *s, uint32_t group);
 /* Reader. Changes whenever a snapshot or a reset takes the place of the group. */

@@ -17,9 +17,10 @@ struct sub_resume {
     uint64_t seq;
     bool wants_messages; /* with the answer, as far as they fit; else the cursor sends them all */
     bool skips_values;   /* in a tree, without `recover`: it wants only new messages */
-    bool begins_early; /* there, "new" begins at its read barrier, and not when that has returned */
-    bool polls;        /* the client comes back with its position after every response */
-    bool by_server;    /* the server subscribes, so the namespace's quota is not charged */
+    /* Messages count as new from the read barrier's place in the log, not from its reply. */
+    bool begins_early;
+    bool polls;     /* the client comes back with its position after every response */
+    bool by_server; /* the server subscribes, so the namespace's quota is not charged */
 };
 
 /* The answer to sub_start(). */
