@@ -163,6 +163,7 @@ static void log_refused_certificates(struct core_report *r, const struct tls_ref
 static void fill_tls(struct core_report *r, struct hub_tls *out)
 {
     struct tls_stats t;
+    char ip[DUN_IP_TEXT_MAX + 1];
     uint64_t now = dun_clock_mono_ms();
     tls_server_stats(r->l->config.tls, &t);
     *out = (struct hub_tls){.handshakes = t.handshakes,
@@ -173,11 +174,12 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
     fill_certificate(r, &t, out);
     log_refused_certificates(r, &t.refused, now);
     if (t.failed == r->tls_failed || !dun_log_due(&r->tls_log, now, SECRETS_AGAIN_MS)) return;
-    dun_log(r->l->config.log, DUN_LOG_INFO,
-            "tls_refused name=%s count=%llu last=\"%s\" remedy=\"if clients complain: they must "
-            "use TLS, in version 1.2 or later, and "
-            "trust who signed client.tls.cert\"",
-            r->nc->name, (unsigned long long)(t.failed - r->tls_failed), t.why);
+    dun_log(
+        r->l->config.log, DUN_LOG_INFO,
+        "tls_refused name=%s count=%llu last=\"%s\" from=%s port=%s remedy=\"if clients complain: "
+        "they must use TLS, in version 1.2 or later, and trust who signed client.tls.cert\"",
+        r->nc->name, (unsigned long long)(t.failed - r->tls_failed), t.last_failure.why,
+        dun_ip_print(&t.last_failure.from, ip), t.last_failure.is_mqtt ? "mqtt" : "client");
     r->tls_failed = t.failed;
 }
 

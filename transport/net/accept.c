@@ -19,16 +19,6 @@ static void log_refusal(struct accept *a, const char *why, const struct dun_ip *
             a->conns->count, why);
 }
 
-static struct dun_ip ip_of(const struct sockaddr_storage *from)
-{
-    const struct sockaddr_in *v4 = (const void *)from;
-    const struct sockaddr_in6 *v6 = (const void *)from;
-    struct dun_ip ip = {{0}};
-    if (from->ss_family == AF_INET) return dun_ip_v4((const uint8_t *)&v4->sin_addr);
-    if (from->ss_family == AF_INET6) memcpy(ip.at, &v6->sin6_addr, sizeof ip.at);
-    return ip;
-}
-
 static void log_limit(struct accept *a, dun_err e, const struct dun_ip *from)
 {
     if (e == DUN_E_FULL)
@@ -153,7 +143,7 @@ static void accept_one(struct accept *a, struct accept_door *d)
         return;
     }
     struct conn_from from = {
-        .ip = ip_of(&sa), .metrics = (uint8_t)d->of->metrics, .masked = d->of->proxied};
+        .ip = listen_ip_of(&sa), .metrics = (uint8_t)d->of->metrics, .masked = d->of->proxied};
     limit_metrics(a, &from.ip, &from);
     if (d->of->proxied ? may_proxy(a, &from) : take_share(a, &from) == DUN_OK) {
         struct proxied *header = d->of->proxied ? proxied_create(on_header, a) : NULL;

@@ -172,3 +172,13 @@ dun_err listen_bind(const char *spec, uint32_t count, int *fds, char addr[DUN_AD
     dun_addr_print(host, (uint16_t)atoi(port), addr, DUN_ADDR_MAX + 1);
     return DUN_OK;
 }
+
+struct dun_ip listen_ip_of(const struct sockaddr_storage *from)
+{
+    const struct sockaddr_in *v4 = (const void *)from;
+    const struct sockaddr_in6 *v6 = (const void *)from;
+    struct dun_ip ip = {{0}};
+    if (from->ss_family == AF_INET) return dun_ip_v4((const uint8_t *)&v4->sin_addr);
+    if (from->ss_family == AF_INET6) memcpy(ip.at, &v6->sin6_addr, sizeof ip.at);
+    return ip;
+}

@@ -3,6 +3,7 @@
 #define DUN_TRANSPORT_LOOP_LISTEN_H
 
 #include "base/err.h"
+#include "base/ip.h"
 #include "base/limits.h"
 #include "transport/hub/session.h"
 #include "transport/net/stream.h"
@@ -40,5 +41,8 @@ dun_err listen_by_ip(int fd, uint32_t count) DUN_MUST_USE;
 /* Connections are refused from now on, and those that wait to be accepted are reset. A client thus
  * tries its next address at once. The socket stays bound. */
 void listen_shut(int fd);
+
+struct sockaddr_storage;
+struct dun_ip listen_ip_of(const struct sockaddr_storage *from);
 
 #endif

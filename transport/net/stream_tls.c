@@ -5,6 +5,7 @@
  * (3) Most connections leave OpenSSL right after their handshake; see leave_openssl(). */
 #include "transport/net/stream.h"
 
+#include "transport/net/listen.h"
 #include "transport/tls/tls_keys.h"
 #include "transport/tls/tls_name.h"
 #include "transport/tls/tls_server.h"
@@ -45,11 +46,19 @@ static void answer_plain(int fd)
     (void)n; /* it is a courtesy */
 }
 
+/* The address is unknown if the client has reset the connection. */
+static struct dun_ip client_ip(const struct stream *s)
+{
+    struct sockaddr_storage from = {0};
+    (void)getpeername(s->fd, (struct sockaddr *)&from, &(socklen_t){sizeof from});
+    return listen_ip_of(&from);
+}
+
 static dun_err fail(struct stream *s)
 {
     if (!s->begun) {
+        tls_server_failed(ssl_of(s), client_ip(s), is_mqtt(s));
         if (ERR_GET_REASON(ERR_peek_error()) == SSL_R_HTTP_REQUEST) answer_plain(s->fd);
-        tls_server_failed(ssl_of(s));
     }
     return DUN_E_IO;
 }

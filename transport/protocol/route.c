@@ -167,6 +167,8 @@ static size_t input_admin(struct session *s, uint8_t *data, size_t len)
 
 static size_t input(struct session *s, uint8_t *data, size_t len)
 {
+    bool is_first = s->state == NULL && s->phase == SESSION_OPEN;
+    if (is_first && mqtt_refuse_at_client_port(s, dun_slice(data, len))) return len;
     return proto_http_input(s, data, len, route);
 }
 

@@ -40,8 +40,8 @@ struct tls_server {
     bool uses_kernel;
     struct tls_policy policy;
     atomic_ullong handshakes, resumed, failed, handed_over;
-    pthread_mutex_t why_lock; /* of why and refused */
-    char why[TLS_WHY_MAX];
+    pthread_mutex_t why_lock; /* of last_failure and refused */
+    struct tls_failure last_failure;
     struct tls_refusals refused;
 };
 
@@ -627,13 +627,15 @@ void tls_server_accepted(const SSL *ssl)
     if (SSL_session_reused(ssl)) atomic_fetch_add_explicit(&t->resumed, 1, memory_order_relaxed);
 }
 
-void tls_server_failed(const SSL *ssl)
+void tls_server_failed(const SSL *ssl, struct dun_ip from, bool is_mqtt)
 {
     struct tls_server *t = server_of(ssl);
     const char *reason = ERR_reason_error_string(ERR_peek_error());
     atomic_fetch_add_explicit(&t->failed, 1, memory_order_relaxed);
     pthread_mutex_lock(&t->why_lock);
-    snprintf(t->why, sizeof t->why, "%s", reason == NULL ? "the client went away" : reason);
+    t->last_failure = (struct tls_failure){.from = from, .is_mqtt = is_mqtt};
+    snprintf(t->last_failure.why, TLS_WHY_MAX, "%s",
+             reason == NULL ? "the client went away" : reason);
     pthread_mutex_unlock(&t->why_lock);
 }
 
@@ -668,7 +670,7 @@ void tls_server_stats(struct tls_server *t, struct tls_stats *out)
     judge_files(t->pairs, out);
     pthread_rwlock_unlock(&t->lock);
     pthread_mutex_lock(&t->why_lock);
-    memcpy(out->why, t->why, sizeof t->why);
+    out->last_failure = t->last_failure;
     out->refused = t->refused;
     pthread_mutex_unlock(&t->why_lock);
 }

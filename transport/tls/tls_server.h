@@ -8,6 +8,7 @@
 #define DUN_TRANSPORT_TLS_SERVER_H
 
 #include "base/err.h"
+#include "base/ip.h"
 #include "transport/tls/tls_chain.h"
 #include "transport/tls/tls_keys.h"
 
@@ -85,18 +86,22 @@ bool tls_server_still_certified(SSL *ssl);
 /* The handshake of @ssl is complete, or has failed, for the reason in OpenSSL's queue of errors.
  * For the figures. */
 void tls_server_accepted(const SSL *ssl);
-void tls_server_failed(const SSL *ssl);
+void tls_server_failed(const SSL *ssl, struct dun_ip from, bool is_mqtt);
 
 struct tls_stats {
     uint64_t handshakes, resumed, failed; /* resumed ones are handshakes too */
     uint64_t expires_s;                   /* when the first chain ends, in seconds since 1970 */
     uint64_t handed_over;                 /* to the kernel */
-    char why[TLS_WHY_MAX];                /* of the last failure; "": there was none */
-    struct tls_judgement worst;           /* of the chains and the authorities */
-    const char *worst_key;                /* the key of the configuration that names its file */
+    struct tls_failure {
+        char why[TLS_WHY_MAX]; /* "": there was none */
+        struct dun_ip from;
+        bool is_mqtt;
+    } last_failure;
+    struct tls_judgement worst; /* of the chains and the authorities */
+    const char *worst_key;      /* the key of the configuration that names its file */
     struct tls_refusals {
-        uint64_t
-            count; /* of MQTT clients' certificates that did not verify; `failed` includes them */
+        /* These are MQTT clients whose certificates did not verify. `failed` includes them. */
+        uint64_t count;
         char subject[TLS_SUBJECT_MAX]; /* of the last one */
         const char *why;               /* a static text */
     } refused;

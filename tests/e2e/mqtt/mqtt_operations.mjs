@@ -1,9 +1,11 @@
 // What operators see of MQTT, and how they list and remove its sessions.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import net from 'node:net';
 import tls from 'node:tls';
 import { dunlin, pick } from '../lib/env.mjs';
 import { api, call } from '../lib/http.mjs';
-import { mqttClient, mqttSocket, startMqtt } from '../lib/mqtt.mjs';
+import { encode, mqttClient, mqttSocket, startMqtt } from '../lib/mqtt.mjs';
 import { run, startCluster, story } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
@@ -123,6 +125,12 @@ story("a newcomer's mistake gets a line that names it", async () => {
   await n1.logged(/password of this user is wrong/);
   tls.connect({ host: '127.0.0.1', port: n1.ports.mqtt }).on('error', () => {});
   await n1.logged(/speaks TLS at the plain port/);
+  const stray = net.connect(new URL(n1.url).port, '127.0.0.1').resume();
+  stray.write(encode({ cmd: 'connect', clientId: 'stray' }, 4));
+  await within('the client port closes', SOON, once(stray, 'close'));
+  await n1.logged(/from=127\.0\.0\.1 .*plain MQTT at the client port/);
+  (await mqttClient(n1)).send(Buffer.from([0x30, 0x80, 0x80, 0x80, 0x01]));
+  await n1.logged(/the packet has 2097157 bytes, but store\.max_message_size allows 1048576/);
   assert.match((await tool(n1, 'disconnect', '--client', 'door')).stderr, /not an MQTT client id/);
 });
 

@@ -1,6 +1,7 @@
 // MQTT over TLS and WebSocket, and the same topics in the HTTP API and in event streams.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import net from 'node:net';
 import WebSocket from 'ws';
 import { call, eventStream } from '../lib/http.mjs';
 import { channelOf, encode, mqttUrl, startMqtt } from '../lib/mqtt.mjs';
@@ -93,6 +94,11 @@ conforms('a text frame ends the connection', 'MQTT-6.0.0-1', 'MQTT-6.0.0-1', asy
   const client = await connect(n1, { over: 'ws' });
   client.socket.send(encode({ cmd: 'publish', topic: t, payload: 'text' }, client.version), { binary: false });
   await client.closed();
+});
+
+story('plain MQTT at the TLS port gets a line with its address', async () => {
+  net.connect(n2.ports.mqtts, '127.0.0.1').on('error', () => {}).write(encode({ cmd: 'connect', clientId: 'plain' }, 4));
+  await n2.logged(/tls_refused .* from=127\.0\.0\.1 port=mqtt /);
 });
 
 story('TLS keeps to a maximum fragment length, which small devices ask for', async () => {

@@ -9,6 +9,8 @@
 #include "transport/protocol/mqtt/publish.h"
 #include "transport/protocol/mqtt/subscribe.h"
 
+#include <stdio.h>
+
 enum {
     /* Anybody may send a CONNECT. This has room for a token, and for the largest will. */
     CONNECT_MAX = DUN_TOKEN_MAX + UINT16_MAX + 2 * DUN_TAGS_MAX,
@@ -106,6 +108,15 @@ static bool run_packet(struct mqtt_conn *c, struct dun_slice bytes)
     return e == DUN_OK && run_within_rate(c, &p);
 }
 
+static void refuse_large(struct mqtt_conn *c, size_t len, size_t max)
+{
+    char why[160];
+    snprintf(why, sizeof why, "the packet has %zu bytes, but %s %zu", len,
+             c->state == MQTT_CONNECTED ? "store.max_message_size allows" : "a CONNECT may have",
+             max);
+    refuse(c, MQTT_TOO_LARGE, why);
+}
+
 /* Returns the length of the packet at the front of @bytes, or 0 unless all of it is there. */
 static size_t whole_packet(struct mqtt_conn *c, struct dun_slice bytes)
 {
@@ -119,15 +130,13 @@ static size_t whole_packet(struct mqtt_conn *c, struct dun_slice bytes)
                         "client port");
         return 0;
     }
+    size_t max =
+        c->state == MQTT_CONNECTED ? hub_max_message_size(c->session->hub->options) : CONNECT_MAX;
     dun_err e = mqtt_packet_len(bytes, &len);
     if (e == DUN_E_MALFORMED)
         refuse(c, MQTT_MALFORMED, "the length of a packet has more than four bytes");
-    else if (e == DUN_OK && c->state != MQTT_CONNECTED && len > CONNECT_MAX)
-        refuse(c, MQTT_TOO_LARGE, "a CONNECT may have at most 88 KiB");
-    else if (e == DUN_OK && c->state == MQTT_CONNECTED &&
-             len > hub_max_message_size(c->session->hub->options))
-        refuse(c, MQTT_TOO_LARGE,
-               "the packet is larger than store.max_message_size, which can be at most 1 MiB");
+    else if (e == DUN_OK && len > max)
+        refuse_large(c, len, max);
     return e == DUN_OK && c->state != MQTT_ENDED && len <= bytes.len ? len : 0;
 }
 
@@ -185,6 +194,18 @@ static size_t input(struct session *s, uint8_t *data, size_t len)
     if (s->phase != SESSION_OPEN) mqtt_conn_end(c);
     mqtt_conn_trim(c);
     return used;
+}
+
+bool mqtt_refuse_at_client_port(struct session *s, struct dun_slice first_bytes)
+{
+    bool is_connect = first_bytes.len != 0 && first_bytes.data[0] == MQTT_CONNECT << 4;
+    if (!is_connect || mqtt_worker_of(s->hub) == NULL) return false;
+    mqtt_log_refusal(&(struct mqtt_conn){.session = s}, dun_slice("", 0),
+                     (struct mqtt_problem){MQTT_PROTOCOL_ERROR,
+                                           "the client speaks plain MQTT at the client port; use "
+                                           "mqtt.listen, mqtt.tls_listen, or WebSocket at /mqtt"});
+    session_finish(s, PROTO_HTTP_FINISH_S);
+    return true;
 }
 
 static bool wants_read(const struct session *s)

@@ -11,4 +11,7 @@ extern const struct protocol protocol_mqtt;
 /* Handles a request for /mqtt, which is to open a WebSocket. */
 void mqtt_upgrade(struct session *s, const struct http_request *req);
 
+/* Returns true, after logging and closing, if an HTTP connection begins with a CONNECT. */
+bool mqtt_refuse_at_client_port(struct session *s, struct dun_slice first_bytes);
+
 #endif
