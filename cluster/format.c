@@ -11,6 +11,7 @@ static const uint8_t first_levels[FORMATS] = {
     [FORMAT_CLOCK_FLOOR] = FORMAT_LEVEL_0_4,   [FORMAT_RETENTION] = FORMAT_LEVEL_0_4,
     [FORMAT_STORE_RECORDS] = FORMAT_LEVEL_0_4, [FORMAT_CHOSEN] = FORMAT_LEVEL_0_4,
     [FORMAT_DELETIONS] = FORMAT_LEVEL_0_4,     [FORMAT_SESSIONS] = FORMAT_LEVEL_0_4,
+    [FORMAT_RELAY_ASK] = FORMAT_LEVEL_0_4,
 };
 
 bool format_is_allowed(enum format format, uint32_t level)

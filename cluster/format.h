@@ -29,6 +29,7 @@ enum format {
     FORMAT_CHOSEN,        /* wire_frame.chosen */
     FORMAT_DELETIONS,     /* see store/deletion.h */
     FORMAT_SESSIONS,      /* see store/sessions/, and store/envelope.h */
+    FORMAT_RELAY_ASK,     /* the bus message BUS_RELAY_ASK, which earlier releases ignore */
     FORMATS
 };
 

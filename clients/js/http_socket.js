@@ -1,13 +1,14 @@
 // The transports http_stream and sse in the shape of a WebSocket, so that socket.js treats all transports alike.
 // (1) The socket is open once /emulation has replied. That creates no session, so it also serves as a probe.
 // (2) The first command, the connect, opens the stream. The others wait for the session in its reply.
-// (3) Only one post is under way at a time, so commands keep their order.
+// (3) Commands keep their order, because a post begins only when the session has confirmed the one before.
 import { Frames, emulationRequest } from './frames.js';
 import { sessionOf } from './gaps.js';
 
 const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
 const BROKEN = 1006;
 const TOO_BIG = 1009;
+const PONG_BYTES = 3; // Any other command is longer. It does no harm if a pong is overtaken.
 
 /**
  * @typedef {object} Means
@@ -37,7 +38,7 @@ export class HttpSocket {
     this.#url = url;
     this.#means = means;
     // A peer rejects an empty post with 400 if it serves, and with 503 if not. Unlike /readyz, proxies route this path.
-    this.#post('/emulation', undefined, async (response) => {
+    this.#post(this.#address('/emulation'), undefined, async (response) => {
       await response.arrayBuffer();
       if (response.status !== 400 || this.readyState === CLOSED) return this.#end(BROKEN);
       this.readyState = OPEN;
@@ -71,14 +72,14 @@ export class HttpSocket {
     return to;
   }
 
-  /** @param {string} path @param {BodyInit | undefined} body @param {(response: Response) => Promise<void>} read */
-  async #post(path, body, read) {
+  /** @param {URL} to @param {BodyInit | undefined} body @param {(response: Response) => Promise<void>} read */
+  async #post(to, body, read) {
     const request = new AbortController();
     const type = this.#means.binary ? 'application/octet-stream' : 'application/json';
     const init = { method: 'POST', body, headers: body ? { 'Content-Type': type } : undefined, signal: request.signal };
     this.#requests.add(request);
     try {
-      await read(await this.#means.fetch(this.#address(path).href, init));
+      await read(await this.#means.fetch(to.href, init));
     } catch {
       this.#end(BROKEN);
     }
@@ -89,7 +90,7 @@ export class HttpSocket {
   #openStream(connect) {
     this.#streaming = true;
     if (this.#means.listen === undefined) {
-      this.#post('/connection/http_stream', connect, (response) => this.#readStream(response));
+      this.#post(this.#address('/connection/http_stream'), connect, (response) => this.#readStream(response));
       return;
     }
     const to = this.#address('/connection/sse');
@@ -125,8 +126,11 @@ export class HttpSocket {
   #flush() {
     if (this.#posting || this.#session === undefined || this.#commands.length === 0 || this.readyState !== OPEN) return;
     this.#posting = true;
-    const body = emulationRequest(this.#session, this.#commands.splice(0), this.#means.binary);
-    this.#post('/emulation', body, async ({ ok, status }) => {
+    const commands = this.#commands.splice(0);
+    const body = emulationRequest(this.#session, commands, this.#means.binary);
+    const to = this.#address('/emulation');
+    if (commands.some(({ length }) => length > PONG_BYTES)) to.searchParams.set('confirm', '1');
+    this.#post(to, body, async ({ ok, status }) => {
       if (!ok) return this.#end(status === 413 ? TOO_BIG : BROKEN);
       this.#posting = false;
       this.#flush();

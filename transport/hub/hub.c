@@ -23,7 +23,7 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .inline_left = HUB_PUMP_BUDGET};
     hub_log_init(h, ops->feeds);
     pages_init(h);
-    bus_listen(h, BUS_RELAY, relay_heard);
+    relay_listen(h);
     dun_prng_seed(&h->prng, prng_seed);
     for (size_t i = 0; i < sizeof h->hash_key; i += sizeof(uint64_t)) {
         uint64_t v = dun_prng_next(&h->prng);
@@ -40,6 +40,7 @@ void hub_deinit(struct hub *h)
     broadcast_stop(h, DUN_E_UNREADY);
     dun_map_deinit(&h->channels.by_name);
     dun_map_deinit(&h->relays);
+    dun_map_deinit(&h->relay_questions);
     dun_map_deinit(&h->conflation.windows);
     wait_forget(h, NULL);
     replicated_deinit(&h->sources.replicated);

@@ -328,9 +328,9 @@ struct hub {
 
     /* ---- bus/ ---- */
     struct bus bus;
-    struct dun_map relays;          /* see relay.h */
-    struct dun_rate_window relayed; /* bytes of long commands handed on, each second */
-    struct dun_list forwarded;      /* API calls that wait for another peer, the oldest first */
+    struct dun_map relays, relay_questions; /* see relay.h */
+    struct dun_rate_window relayed;         /* bytes of long commands handed on, each second */
+    struct dun_list forwarded; /* API calls that wait for another peer, the oldest first */
 
     /* ---- conn/ ---- */
     struct large large;

@@ -9,11 +9,12 @@ import WebSocket from 'ws';
 import { createClient } from '../../../clients/js/index.js';
 import { Browser, servePages } from '../lib/browser.mjs';
 import { full } from '../lib/env.mjs';
-import { call } from '../lib/http.mjs';
+import { call, request } from '../lib/http.mjs';
 import { obstacle } from '../lib/obstacle.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { jwt } from '../lib/raw.mjs';
-import { until } from '../lib/wait.mjs';
+import { Connection } from '../lib/transports.mjs';
+import { sleep, until } from '../lib/wait.mjs';
 
 const SECRET = 'the secret of the tokens';
 const CLASSES = { websocket: WebSocket, eventsource: EventSource };
@@ -96,6 +97,40 @@ story('commands keep their order, and resume tokens, gaps and refusals work over
     await until('the refused client gives up', 30_000, () => refused.state === 'disconnected');
     assert.deepEqual(got, sent);
   }
+});
+
+story('commands keep their order if a balancer gives each post to another peer', async (t) => {
+  const { peers } = await startCluster();
+  let posts = 0;
+  function balanced(url, init) {
+    const peer = url.includes('/emulation') ? peers[++posts % peers.length] : peers[0];
+    return fetch(url.replace(peers[0].url, peer.url), init);
+  }
+  const client = createClient(Centrifuge, peers[0].url, { ...CLASSES, transports: ['http_stream'], fetch: balanced });
+  t.after(() => client.disconnect());
+  const [got, published] = [[], []];
+  const sub = client.newSubscription('turns').on('publication', ({ data }) => got.push(data));
+  sub.subscribe();
+  client.connect();
+  await sub.ready(30_000);
+  while (posts < 100) {
+    published.push(client.publish('turns', published.length));
+    await sleep(1);
+  }
+  await Promise.all(published);
+  await until('all messages arrive', 30_000, () => got.length >= published.length);
+  assert.deepEqual(got, [...published.keys()]);
+});
+
+story('a post that asks for confirmation succeeds only if its session has got it', async () => {
+  const { peers: [n1, n2] } = await startCluster();
+  const connection = new Connection(n1, { kind: 'two-way', route: 'http_stream' });
+  const { session, node } = (await connection.connect({})).connect;
+  const data = JSON.stringify({ id: 9, publish: { channel: 'turns', data: 1 } });
+  const post = async (query, to) => (await request(`${n2.url}/emulation${query}`, { method: 'POST', body: JSON.stringify({ session: to, node, data }) })).status;
+  const gone = '0'.repeat(session.length);
+  assert.deepEqual(await Promise.all([post('?confirm=1', session), post('?confirm=1', gone), post('', gone)]), [204, 503, 204]);
+  connection.close();
 });
 
 if (full)

@@ -36,7 +36,9 @@ struct hub;
     X(BUS_STOP_ASK, 22, 2)    /* protocol/admin/stop_poll.c */                              \
     X(BUS_STOP_REPLY, 23, 3)  /* likewise; for the admin listener only */                   \
     X(BUS_DRAIN_ASK, 24, 3)   /* protocol/api/api_drain.c */                                \
-    X(BUS_DRAIN_REPLY, 25, 3) /* likewise; for the workers and the admin listener */
+    X(BUS_DRAIN_REPLY, 25, 3) /* likewise; for the workers and the admin listener */        \
+    X(BUS_RELAY_ASK, 26, 2)   /* hub/bus/relay.c */                                         \
+    X(BUS_RELAY_TAKEN, 27, 1) /* likewise */
 
 enum bus_type {
 #define X(name, number, fields) name = (number),

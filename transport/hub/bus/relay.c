@@ -80,10 +80,61 @@ dun_err relay_send(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY
     return e;
 }
 
-void relay_heard(struct hub *h, const char *from_peer, struct mp_reader *r)
+bool relay_ask(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
+               struct relay_question *q)
+{
+    struct hub_status st;
+    struct dun_buf b = {0};
+    if (relay_find(h, key) != NULL) return false;
+    h->ops.status(h->ops.ctx, &st);
+    const struct hub_member *to = hub_live_member(&st, peer);
+    if (to == NULL || !format_is_allowed(FORMAT_RELAY_ASK, st.node.change.level)) return false;
+    dun_map_insert(&h->relay_questions, &q->node, dun_prng_next(&h->prng));
+    bus_begin(&b, BUS_RELAY_ASK);
+    mp_write_bytes(&b, dun_slice(key, RELAY_KEY_BYTES));
+    mp_write_uint(&b, q->node.hash);
+    bus_cast(h, to->name, &b);
+    dun_buf_deinit(&b);
+    return true;
+}
+
+void relay_forget(struct hub *h, struct relay_question *q)
+{
+    dun_map_remove(&h->relay_questions, &q->node);
+}
+
+/* The bus keeps the order, so no command that was sent before the question is still on its way. */
+static void on_ask(struct hub *h, const char *from_peer, struct mp_reader *r)
+{
+    struct dun_buf b = {0};
+    struct dun_slice key = mp_read_bytes(r, RELAY_KEY_BYTES);
+    uint64_t id = mp_read_uint(r);
+    if (!mp_at_end(r) || key.len != RELAY_KEY_BYTES || relay_find(h, key.data) == NULL) return;
+    bus_begin(&b, BUS_RELAY_TAKEN);
+    mp_write_uint(&b, id);
+    bus_cast(h, from_peer, &b);
+    dun_buf_deinit(&b);
+}
+
+static void on_taken(struct hub *h, const char *from_peer, struct mp_reader *r)
+{
+    (void)from_peer;
+    struct relay_question *q =
+        DUN_ITEM(dun_map_get(&h->relay_questions, mp_read_uint(r)), struct relay_question, node);
+    if (q != NULL && mp_at_end(r)) q->confirmed(q);
+}
+
+static void on_commands(struct hub *h, const char *from_peer, struct mp_reader *r)
 {
     (void)from_peer;
     struct dun_slice key = mp_read_bytes(r, RELAY_KEY_BYTES);
     struct dun_slice commands = mp_read_bytes(r, RELAY_COMMANDS_MAX);
     if (mp_at_end(r) && key.len == RELAY_KEY_BYTES) post_here(h, key.data, commands);
+}
+
+void relay_listen(struct hub *h)
+{
+    bus_listen(h, BUS_RELAY, on_commands);
+    bus_listen(h, BUS_RELAY_ASK, on_ask);
+    bus_listen(h, BUS_RELAY_TAKEN, on_taken);
 }

@@ -2,7 +2,9 @@
  * Why: a client that reads an HTTP stream cannot write to it. It posts its commands, and a balancer
  * may give each post to another peer.
  * (1) Only the client knows the key of its session. So the key is all that a post has to show.
- * (2) A command may be lost between peers. Its client then times out, and connects again. */
+ * (2) A command may be lost between peers. Its client then times out, and connects again.
+ * (3) Posts that take different ways can overtake each other. To keep their order, a client sends
+ *     the next one only after the session's worker has confirmed the last. */
 #ifndef DUN_TRANSPORT_HUB_BUS_RELAY_H
 #define DUN_TRANSPORT_HUB_BUS_RELAY_H
 
@@ -32,7 +34,19 @@ bool relay_read_key(struct dun_slice text, uint8_t key[RELAY_KEY_BYTES]);
  * Errors: DUN_E_UNKNOWN no live peer has this name; DUN_E_TOO_BIG; DUN_E_OVERLOADED. */
 dun_err relay_send(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
                    struct dun_slice commands) DUN_MUST_USE;
-/* The handler of BUS_RELAY. */
-void relay_heard(struct hub *h, const char *from_peer, struct mp_reader *r);
+
+struct relay_question {
+    struct dun_map_node node;
+    void (*confirmed)(struct relay_question *q);
+};
+
+/* Asks the session to confirm what this worker has sent to it. The reply may never come, and the
+ * caller must end @q with relay_forget() in either case. Returns false if there is nothing to wait
+ * for, because the session is at this worker, or its peer may be too old to reply. */
+bool relay_ask(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
+               struct relay_question *q);
+void relay_forget(struct hub *h, struct relay_question *q);
+
+void relay_listen(struct hub *h);
 
 #endif

@@ -3,10 +3,12 @@
 
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/centrifuge/cmd_pb.h"
 #include "transport/codec/centrifuge/cmd_split.h"
+#include "transport/hub/log/wait.h"
 #include "transport/protocol/centrifuge/centrifuge.h"
 #include "transport/protocol/http.h"
 #include "transport/protocol/ping.h"
@@ -14,6 +16,7 @@
 
 /* What a peer holds of a post to /emulation. A command grows when it is put in a JSON string. */
 enum { POST_MAX = 3 * DUN_CLIENT_FRAME_MAX };
+enum { CONFIRMATION_MS = 5000 }; /* the time that the SDKs give a command */
 
 static const char binary_type[] = "application/octet-stream";
 static const char too_big_text[] =
@@ -188,9 +191,56 @@ static size_t next_part(const struct cmd_codec *codec, struct dun_slice commands
     return cmd_split_whole(codec, &a);
 }
 
-/* Errors: DUN_E_UNREADY; DUN_E_MALFORMED; those of relay_send(). */
-static dun_err hand_on(struct hub *h, const struct cmd_codec *codec, struct dun_slice body)
+struct confirmation {
+    struct waiter waiter;
+    struct dun_list queue; /* holds only the waiter */
+    struct relay_question question;
+};
+
+static void answer_post(struct session *s, dun_err e, struct dun_slice json);
+
+static void forget_question(struct waiter *w)
 {
+    relay_forget(w->hub, &DUN_CONTAINER(w, struct confirmation, waiter)->question);
+}
+
+static void end_confirmation(struct waiter *w, bool ok, const struct log_page *page)
+{
+    struct session *s = w->s;
+    (void)page;
+    forget_question(w);
+    dun_free(w);
+    if (s->phase != SESSION_OPEN) return;
+    answer_post(s, ok ? DUN_OK : DUN_E_UNREADY, dun_slice("", 0));
+    session_resume(s);
+}
+
+static void on_confirmed(struct relay_question *q)
+{
+    wait_complete_all(&DUN_CONTAINER(q, struct confirmation, question)->queue, true, NULL);
+}
+
+/* Returns DUN_E_MORE if the post will be answered later. Errors: those of wait_in_queue(). */
+static dun_err await_confirmation(struct session *s, struct dun_slice peer, const uint8_t *key)
+{
+    struct confirmation *c = dun_calloc(1, sizeof *c);
+    c->waiter = (struct waiter){.done = end_confirmation, .forgotten = forget_question};
+    c->question.confirmed = on_confirmed;
+    dun_err e = wait_in_queue(s, &c->waiter, &c->queue, CONFIRMATION_MS);
+    if (e == DUN_OK && relay_ask(s->hub, peer, key, &c->question)) {
+        proto_http_wait(s, NULL);
+        return DUN_E_MORE;
+    }
+    wait_leave(&c->waiter);
+    dun_free(c);
+    return e;
+}
+
+/* Errors: DUN_E_UNREADY; DUN_E_MALFORMED; those of relay_send() and await_confirmation(). */
+static dun_err hand_on(struct session *s, const struct cmd_codec *codec, struct dun_slice body,
+                       bool confirms)
+{
+    struct hub *h = s->hub;
     struct cmd_post post;
     uint8_t key[RELAY_KEY_BYTES];
     dun_err e = DUN_OK;
@@ -210,12 +260,13 @@ static dun_err hand_on(struct hub *h, const struct cmd_codec *codec, struct dun_
         if (len == rest.len) break;
         rest = dun_slice(rest.data + len, rest.len - len);
     } while (e == DUN_OK);
-    return e;
+    return e == DUN_OK && confirms ? await_confirmation(s, post.node, key) : e;
 }
 
 /* After 404 or 503 the SDK connects again. @json: see bad_request(). */
 static void answer_post(struct session *s, dun_err e, struct dun_slice json)
 {
+    if (e == DUN_E_MORE) return;
     if (e == DUN_OK) {
         proto_http_answer(s, 204, NULL, dun_slice("", 0), NULL);
     } else if (e == DUN_E_MALFORMED) {
@@ -230,7 +281,8 @@ static void answer_post(struct session *s, dun_err e, struct dun_slice json)
     }
 }
 
-/* Hands on the commands of a long post whenever POST_MAX bytes of it have arrived. */
+/* Hands on the commands of a long post whenever POST_MAX bytes of it have arrived. Such a post is
+ * always confirmed, because its URL is no longer known at its end. */
 static void take_long_post(struct session *s, const struct cmd_codec *codec, struct dun_slice bytes,
                            bool last)
 {
@@ -242,12 +294,12 @@ static void take_long_post(struct session *s, const struct cmd_codec *codec, str
         bytes = dun_slice(bytes.data + n, bytes.len - n);
         if (bytes.len == 0) break;
         front.len = 0;
-        e = cmd_split_post(codec, body, &front) ? hand_on(s->hub, codec, dun_buf_view(&front))
+        e = cmd_split_post(codec, body, &front) ? hand_on(s, codec, dun_buf_view(&front), false)
                                                 : DUN_E_TOO_BIG;
     }
     dun_buf_deinit(&front);
     if (e == DUN_OK && !last) return;
-    if (e == DUN_OK) e = hand_on(s->hub, codec, dun_buf_view(body));
+    if (e == DUN_OK) e = hand_on(s, codec, dun_buf_view(body), true);
     dun_buf_deinit(body);
     answer_post(s, e, dun_slice("", 0));
 }
@@ -262,6 +314,14 @@ static void take_long_pb(struct session *s, struct dun_slice bytes, bool last)
     take_long_post(s, &cmd_pb, bytes, last);
 }
 
+static bool asks_confirmation(struct session *s, const struct http_request *req)
+{
+    struct dun_slice value;
+    return http_query(req->query, "confirm", session_buffer_empty(&s->hub->scratch), &value) ==
+               DUN_OK &&
+           dun_slice_is(value, "1");
+}
+
 void centrifuge_http_emulation(struct session *s, const struct http_request *req)
 {
     bool binary = is_binary(req);
@@ -269,7 +329,8 @@ void centrifuge_http_emulation(struct session *s, const struct http_request *req
     if (dun_slice_is(req->method, "POST") && !req->whole && req->content_length > POST_MAX) {
         proto_http_stream_body(s, req, binary ? take_long_pb : take_long_json);
     } else if (has_body(s, req, POST_MAX)) {
-        answer_post(s, hand_on(s->hub, binary ? &cmd_pb : &cmd_json, req->body),
+        answer_post(s,
+                    hand_on(s, binary ? &cmd_pb : &cmd_json, req->body, asks_confirmation(s, req)),
                     binary ? dun_slice("", 0) : req->body);
     }
 }
