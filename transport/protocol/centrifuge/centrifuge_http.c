@@ -3,12 +3,10 @@
 
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/centrifuge/cmd_pb.h"
 #include "transport/codec/centrifuge/cmd_split.h"
-#include "transport/hub/log/wait.h"
 #include "transport/protocol/centrifuge/centrifuge.h"
 #include "transport/protocol/http.h"
 #include "transport/protocol/ping.h"
@@ -16,7 +14,6 @@
 
 /* What a peer holds of a post to /emulation. A command grows when it is put in a JSON string. */
 enum { POST_MAX = 3 * DUN_CLIENT_FRAME_MAX };
-enum { CONFIRMATION_MS = 5000 }; /* the time that the SDKs give a command */
 
 static const char binary_type[] = "application/octet-stream";
 static const char too_big_text[] =
@@ -191,52 +188,32 @@ static size_t next_part(const struct cmd_codec *codec, struct dun_slice commands
     return cmd_split_whole(codec, &a);
 }
 
-struct confirmation {
-    struct waiter waiter;
-    struct dun_list queue; /* holds only the waiter */
-    struct relay_question question;
-};
-
-static void answer_post(struct session *s, dun_err e, struct dun_slice json);
-
-static void forget_question(struct waiter *w)
+/* After 404 or 503 the SDK connects again. @json: see bad_request(). */
+static void answer_post(struct session *s, dun_err e, struct dun_slice json)
 {
-    relay_forget(w->hub, &DUN_CONTAINER(w, struct confirmation, waiter)->question);
+    if (e == DUN_E_MORE) {
+        proto_http_wait(s, NULL);
+    } else if (e == DUN_OK) {
+        proto_http_answer(s, 204, NULL, dun_slice("", 0), NULL);
+    } else if (e == DUN_E_MALFORMED) {
+        bad_request(s, "send session and node of the connect's result, and then data", json);
+    } else if (e == DUN_E_UNKNOWN) {
+        proto_http_text(s, 404, "the peer of this session is gone; connect again\n", NULL);
+    } else if (e == DUN_E_TOO_BIG) {
+        proto_http_text(s, 413, too_big_text, NULL);
+    } else {
+        proto_http_text(s, 503, "this peer cannot hand the commands on now\n",
+                        "Retry-After: 1\r\n");
+    }
 }
 
-static void end_confirmation(struct waiter *w, bool ok, const struct log_page *page)
+static void answer_confirmed(struct session *s, bool confirmed)
 {
-    struct session *s = w->s;
-    (void)page;
-    forget_question(w);
-    dun_free(w);
-    if (s->phase != SESSION_OPEN) return;
-    answer_post(s, ok ? DUN_OK : DUN_E_UNREADY, dun_slice("", 0));
+    answer_post(s, confirmed ? DUN_OK : DUN_E_UNREADY, dun_slice("", 0));
     session_resume(s);
 }
 
-static void on_confirmed(struct relay_question *q)
-{
-    wait_complete_all(&DUN_CONTAINER(q, struct confirmation, question)->queue, true, NULL);
-}
-
-/* Returns DUN_E_MORE if the post will be answered later. Errors: those of wait_in_queue(). */
-static dun_err await_confirmation(struct session *s, struct dun_slice peer, const uint8_t *key)
-{
-    struct confirmation *c = dun_calloc(1, sizeof *c);
-    c->waiter = (struct waiter){.done = end_confirmation, .forgotten = forget_question};
-    c->question.confirmed = on_confirmed;
-    dun_err e = wait_in_queue(s, &c->waiter, &c->queue, CONFIRMATION_MS);
-    if (e == DUN_OK && relay_ask(s->hub, peer, key, &c->question)) {
-        proto_http_wait(s, NULL);
-        return DUN_E_MORE;
-    }
-    wait_leave(&c->waiter);
-    dun_free(c);
-    return e;
-}
-
-/* Errors: DUN_E_UNREADY; DUN_E_MALFORMED; those of relay_send() and await_confirmation(). */
+/* Errors: DUN_E_UNREADY; DUN_E_MALFORMED; those of relay_send() and confirm_relayed(). */
 static dun_err hand_on(struct session *s, const struct cmd_codec *codec, struct dun_slice body,
                        bool confirms)
 {
@@ -260,25 +237,7 @@ static dun_err hand_on(struct session *s, const struct cmd_codec *codec, struct 
         if (len == rest.len) break;
         rest = dun_slice(rest.data + len, rest.len - len);
     } while (e == DUN_OK);
-    return e == DUN_OK && confirms ? await_confirmation(s, post.node, key) : e;
-}
-
-/* After 404 or 503 the SDK connects again. @json: see bad_request(). */
-static void answer_post(struct session *s, dun_err e, struct dun_slice json)
-{
-    if (e == DUN_E_MORE) return;
-    if (e == DUN_OK) {
-        proto_http_answer(s, 204, NULL, dun_slice("", 0), NULL);
-    } else if (e == DUN_E_MALFORMED) {
-        bad_request(s, "send session and node of the connect's result, and then data", json);
-    } else if (e == DUN_E_UNKNOWN) {
-        proto_http_text(s, 404, "the peer of this session is gone; connect again\n", NULL);
-    } else if (e == DUN_E_TOO_BIG) {
-        proto_http_text(s, 413, too_big_text, NULL);
-    } else {
-        proto_http_text(s, 503, "this peer cannot hand the commands on now\n",
-                        "Retry-After: 1\r\n");
-    }
+    return e == DUN_OK && confirms ? confirm_relayed(s, post.node, key, answer_confirmed) : e;
 }
 
 /* Hands on the commands of a long post whenever POST_MAX bytes of it have arrived. Such a post is
