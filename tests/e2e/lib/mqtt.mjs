@@ -6,7 +6,7 @@ import tls from 'node:tls';
 import mqttPacket from 'mqtt-packet';
 import WebSocket from 'ws';
 import { stringify } from 'yaml';
-import { Cluster, freePort } from './peers.mjs';
+import { Cluster, freePort, startOrPrintLogs } from './peers.mjs';
 import { within } from './wait.mjs';
 
 export const NAMESPACE = '@mqtt';
@@ -42,16 +42,7 @@ export async function planMqtt({ config = { client: { insecure: true } }, tree =
 }
 
 /** As startCluster(), with the options of planMqtt(). */
-export async function startMqtt(options) {
-  const cluster = await planMqtt(options);
-  try {
-    return await cluster.start();
-  } catch (error) {
-    cluster.printLogs();
-    await cluster.killAll();
-    throw error;
-  }
-}
+export const startMqtt = async (options) => startOrPrintLogs(await planMqtt(options));
 
 /** The URL of @peer for the transport @over: 'tcp', 'tls' or 'ws'. */
 export function mqttUrl(peer, over = 'tcp') {

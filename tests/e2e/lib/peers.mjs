@@ -351,8 +351,7 @@ export class Cluster {
   }
 }
 
-export async function startCluster(options) {
-  const cluster = new Cluster(options);
+export async function startOrPrintLogs(cluster) {
   try {
     return await cluster.start();
   } catch (error) {
@@ -361,6 +360,8 @@ export async function startCluster(options) {
     throw error;
   }
 }
+
+export const startCluster = async (options) => startOrPrintLogs(new Cluster(options));
 
 let failed = false;
 let pending = 0;

@@ -1,13 +1,14 @@
 // A real validator with the schema of `dunlind --print-schema` judges a file as `dunlind --check` does.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import Ajv from 'ajv';
 import YAML from 'yaml';
 import { dunlind } from '../lib/env.mjs';
 import { scratchDir, story } from '../lib/peers.mjs';
+import { sourceFiles } from '../lib/sources.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const read = (path) => readFileSync(join(root, path), 'utf8');
@@ -122,14 +123,9 @@ story('each default is the one that dunlind uses', async () => {
   assert.deepEqual(parse(again.stdout), parse(stdout));
 });
 
-function filesIn(folder) {
-  const entries = readdirSync(join(root, folder), { withFileTypes: true }).filter(({ name }) => name !== 'node_modules');
-  return entries.flatMap((entry) => (entry.isDirectory() ? filesIn(join(folder, entry.name)) : [join(folder, entry.name)]));
-}
-
 // Most of these name files and hosts that do not exist here, so only the validator judges them.
 story('the configurations in deploy/, the examples and the manual are valid', async () => {
-  const paths = ['README.md', ...['docs', 'deploy', 'examples'].flatMap(filesIn)];
+  const paths = sourceFiles(/^(README\.md$|docs\/|deploy\/|examples\/)/).map(({ path }) => path);
   const files = paths.filter((path) => /(\/dunlin|\/vagrant\/\w+)\.yaml$/.test(path)).map(read);
   const chart = parse(read('deploy/helm/dunlin/values.yaml'));
   const ours = (key) => key in schema.properties && !(key in chart);

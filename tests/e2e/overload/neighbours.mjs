@@ -3,7 +3,7 @@
 // DUN_NEIGHBOURS_S=3600 keeps the steady load up for an hour.
 import assert from 'node:assert/strict';
 import http from 'node:http';
-import { useDirectory } from '../lib/disk.mjs';
+import { historyOf, useDirectory } from '../lib/disk.mjs';
 import { pick } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
@@ -84,15 +84,7 @@ async function checkReceived(client, chat) {
   raw.close();
 }
 
-async function historyOf(peer, channel) {
-  const messages = [];
-  for (let since; ; ) {
-    const { publications = [], epoch } = await ask(peer, 'history', { channel, limit: 100, since });
-    messages.push(...publications.map(({ data }) => data));
-    if (publications.length < 100) return messages;
-    since = { epoch, offset: publications.at(-1).offset };
-  }
-}
+const dataOf = async (peer, channel) => [...(await historyOf(peer, channel)).messages.values()];
 
 /** The epochs of channels without a subscriber. One changes when a position beside it is forgotten. */
 async function unwatchedEpochs(peer) {
@@ -138,9 +130,9 @@ story('a quiet chat and waiting clients lose nothing to a flood and to churn', a
   console.log(`sent ${JSON.stringify(load.sent)}; ${changed} of ${epochs.length} channels without a subscriber have a new epoch`);
   const chat = list(load.sent.chat, (i) => i);
   for (const peer of peers) {
-    assert.deepEqual(await historyOf(peer, 'chat:room'), chat, `the chat at ${peer.name}`);
+    assert.deepEqual(await dataOf(peer, 'chat:room'), chat, `the chat at ${peer.name}`);
     for (const { usedOnce } of clients)
-      for (const channel of usedOnce.slice(-2)) assert.deepEqual(await historyOf(peer, channel), [], `${channel} is evicted`);
+      for (const channel of usedOnce.slice(-2)) assert.deepEqual(await dataOf(peer, channel), [], `${channel} is evicted`);
     console.log(`${peer.name} has all ${chat.length} messages of the chat, and has evicted ${metric(await peer.metrics(), 'store_evicted_total')} others`);
   }
   for (const { unused, usedOnce } of clients) await broadcast(peers[0], [...unused, ...usedOnce], 'last');
