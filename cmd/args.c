@@ -2,6 +2,7 @@
 #include "cmd/args.h"
 
 #include "base/assert.h"
+#include "base/quantity.h"
 #include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
@@ -19,7 +20,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SECRET_MAX = 16 * 1024 /* a token with large claims */, TIME_TEXT_SIZE = 24 };
+enum { SECRET_MAX = 16 * 1024 /* a token with large claims */ };
 
 /* The secrets of all commands. Those that dunlind takes too have the same variable there. */
 static struct secret {
@@ -269,33 +270,20 @@ static bool take_number(const struct args_opt *o, const char *value)
     return true;
 }
 
-/* Writes @ms in the largest unit that holds it exactly. */
-static const char *time_text(uint64_t ms, char out[TIME_TEXT_SIZE])
-{
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
-    size_t i = 0;
-    while (ms % units[i].ms != 0)
-        i++;
-    (void)snprintf(out, TIME_TEXT_SIZE, "%llu%s", (unsigned long long)(ms / units[i].ms),
-                   ms == 0 ? "" : units[i].name);
-    return out;
-}
-
 static int take_time(const struct args *a, const struct args_opt *o, const char *value)
 {
-    char with_unit[64], min[TIME_TEXT_SIZE], max[TIME_TEXT_SIZE];
+    char with_unit[64], min[DUN_QUANTITY_SIZE], max[DUN_QUANTITY_SIZE];
     uint64_t ms = 0, unit_ms = o->kind == OPT_WHOLE_SECONDS ? 1000 : 1;
     const char *bare_unit = o->kind == OPT_MS ? "ms" : "s";
     int len = snprintf(with_unit, sizeof with_unit, "%s%s", value,
                        value[strspn(value, "0123456789.")] == '\0' ? bare_unit : "");
     if (len >= (int)sizeof with_unit || !units_parse_duration(with_unit, &ms) || ms % unit_ms != 0)
         return complain(a, "option --%s: \"%s\" is not a time %s", o->name, value, time_syntax(o));
-    if (ms / unit_ms < o->min || ms / unit_ms > o->max)
-        return complain(a, "option --%s: \"%s\" is not from %s to %s", o->name, value,
-                        time_text(o->min * unit_ms, min), time_text(o->max * unit_ms, max));
+    if (ms / unit_ms < o->min || ms / unit_ms > o->max) {
+        dun_duration_text(o->min * unit_ms, min);
+        dun_duration_text(o->max * unit_ms, max);
+        return complain(a, "option --%s: \"%s\" is not from %s to %s", o->name, value, min, max);
+    }
     *(uint64_t *)o->out = ms / unit_ms;
     return EXIT_FINE;
 }

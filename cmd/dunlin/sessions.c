@@ -6,7 +6,6 @@
 #include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 enum { PAGE_MAX = 1000 };
@@ -42,21 +41,11 @@ static struct json_obj begin_request(const struct sessions_tool *t, struct dun_b
 
 /* ---- list ---- */
 
-/* Adds the seconds in the member @name, rounded down to their two largest units. */
 static void add_duration(struct table *t, struct dun_slice session, const char *name)
 {
-    enum { MINUTE = 60, HOUR = 60 * MINUTE, DAY = 24 * HOUR };
-    uint64_t s = field_u64(session, name);
-    if (field(session, name).len == 0)
-        table_add(t, dun_slice("", 0));
-    else if (s >= DAY)
-        table_addf(t, "%" PRIu64 "d%" PRIu64 "h", s / DAY, s % DAY / HOUR);
-    else if (s >= HOUR)
-        table_addf(t, "%" PRIu64 "h%" PRIu64 "m", s / HOUR, s % HOUR / MINUTE);
-    else if (s >= MINUTE)
-        table_addf(t, "%" PRIu64 "m%" PRIu64 "s", s / MINUTE, s % MINUTE);
-    else
-        table_addf(t, "%" PRIu64 "s", s);
+    char text[DURATION_SIZE];
+    bool known = field(session, name).len != 0;
+    table_add(t, dun_slice_str(known ? table_duration(field_u64(session, name), text) : ""));
 }
 
 static void add_session(struct table *t, struct dun_slice session)

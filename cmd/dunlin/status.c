@@ -17,7 +17,7 @@
 #include <string.h>
 #include <uv.h>
 
-enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200, NUMBER_TEXT_MAX = 48 };
+enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200 };
 
 /* The voters, and after them the other peers. */
 struct peers {
@@ -76,29 +76,12 @@ static void cell(struct dun_slice text, int width)
     printf("%-*.*s  ", width, (int)text.len, (const char *)text.data);
 }
 
-/* "3d4h", "5m10s" */
-static const char *duration_text(uint64_t s, char text[NUMBER_TEXT_MAX])
-{
-    static const struct {
-        uint64_t s, minor_s;
-        char unit, minor;
-    } units[] = {{86400, 3600, 'd', 'h'}, {3600, 60, 'h', 'm'}, {60, 1, 'm', 's'}};
-    (void)snprintf(text, NUMBER_TEXT_MAX, "%" PRIu64 "s", s);
-    for (size_t i = 0; i < DUN_COUNT(units); i++) {
-        if (s < units[i].s) continue;
-        (void)snprintf(text, NUMBER_TEXT_MAX, "%" PRIu64 "%c%" PRIu64 "%c", s / units[i].s,
-                       units[i].unit, s % units[i].s / units[i].minor_s, units[i].minor);
-        break;
-    }
-    return text;
-}
-
 static void cell_uptime(struct dun_slice report, int width)
 {
-    char text[NUMBER_TEXT_MAX];
+    char text[DURATION_SIZE];
     uint64_t s;
     bool known = json_get_u64(field(report, "uptime_s"), &s) == DUN_OK;
-    cell(dun_slice_str(known ? duration_text(s, text) : ""), width);
+    cell(dun_slice_str(known ? table_duration(s, text) : ""), width);
 }
 
 /* Without the name of the product. */
@@ -210,7 +193,7 @@ static void print_namespaces(const struct ask *a)
     for (struct json_member m; json_next_item(&it, &m);) {
         if (field_u64(m.value, "channels") == 0) continue;
         struct dun_buf line = {0};
-        char reach[NUMBER_TEXT_MAX];
+        char reach[DURATION_SIZE];
         table_safe_text(&line, field(m.value, "namespace"));
         append_size(&line, " takes ", field_number(m.value, "bytes"));
         if (field_u64(m.value, "bytes_max") != 0)
@@ -219,7 +202,7 @@ static void print_namespaces(const struct ask *a)
         table_safe_text(&line, field_text(status, "name"));
         if (field_u64(m.value, "messages") != 0)
             dun_buf_printf(&line, ", and reaches back %s",
-                           duration_text(field_u64(m.value, "reach_s"), reach));
+                           table_duration(field_u64(m.value, "reach_s"), reach));
         printf("namespace: %.*s%s\n", (int)line.len, (const char *)line.data,
                field_is_true(m.value, "short") ? " (cut short)" : "");
         dun_buf_deinit(&line);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/terminal.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,6 +43,22 @@ const char *table_prose(struct dun_slice object, const char *name, char out[PROS
     dun_buf_deinit(&scratch);
     dun_buf_deinit(&safe);
     return out;
+}
+
+const char *table_duration(uint64_t s, char text[DURATION_SIZE])
+{
+    static const struct {
+        uint64_t s, minor_s;
+        char unit, minor;
+    } units[] = {{86400, 3600, 'd', 'h'}, {3600, 60, 'h', 'm'}, {60, 1, 'm', 's'}};
+    (void)snprintf(text, DURATION_SIZE, "%" PRIu64 "s", s);
+    for (size_t i = 0; i < DUN_COUNT(units); i++) {
+        if (s < units[i].s) continue;
+        (void)snprintf(text, DURATION_SIZE, "%" PRIu64 "%c%" PRIu64 "%c", s / units[i].s,
+                       units[i].unit, s % units[i].s / units[i].minor_s, units[i].minor);
+        break;
+    }
+    return text;
 }
 
 /* In characters, which most scripts print one column wide. */

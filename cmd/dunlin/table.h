@@ -9,11 +9,13 @@
 /* Appends @json, with the control characters that JSON allows raw as escapes. */
 void table_safe_text(struct dun_buf *out, struct dun_slice json);
 
-enum { PROSE_SIZE = 1024 };
+enum { PROSE_SIZE = 1024, DURATION_SIZE = 48 };
 
 /* Writes the string @name of @object as a person reads it: only control characters stay escaped.
  * Returns @out, which is empty if there is no such string. */
 const char *table_prose(struct dun_slice object, const char *name, char out[PROSE_SIZE]);
+/* Writes @s seconds, rounded down to their two largest units, as in "3d4h". Returns @text. */
+const char *table_duration(uint64_t s, char text[DURATION_SIZE]);
 
 /* Ends @o, prints its buffer as one line, and frees the buffer. */
 void print_json_line(struct json_obj *o);

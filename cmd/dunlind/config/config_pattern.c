@@ -3,8 +3,6 @@
 
 #include "store/pattern.h"
 
-#define CLIENT_MARK "{client}"
-
 static bool is_mqtt_namespace(const struct config *c, const struct hub_namespace *ns)
 {
     return c->mqtt.namespace != NULL && strcmp(c->mqtt.namespace, ns->store.name) == 0;
@@ -27,8 +25,8 @@ const char *config_pattern_mistake(const struct config *c, const struct hub_name
     for (const char *at = entry; (at = strchr(at, '{')) != NULL; at++) {
         if (strncmp(at, HUB_USER_MARK, strlen(HUB_USER_MARK)) == 0) continue;
         if (!is_mqtt_namespace(c, ns)) return "the only placeholder is " HUB_USER_MARK;
-        if (strncmp(at, CLIENT_MARK, strlen(CLIENT_MARK)) != 0)
-            return "the only placeholders are " HUB_USER_MARK " and " CLIENT_MARK;
+        if (strncmp(at, HUB_DEVICE_MARK, strlen(HUB_DEVICE_MARK)) != 0)
+            return "the only placeholders are " HUB_USER_MARK " and " HUB_DEVICE_MARK;
     }
     return NULL;
 }
