@@ -31,7 +31,6 @@ enum mqtt_type {
 /* The reason codes of MQTT 5. The writers translate them for version 3. */
 enum mqtt_reason {
     MQTT_SUCCESS = 0x00,
-    MQTT_WITH_WILL = 0x04,
     MQTT_NO_SUBSCRIPTION = 0x11,
     MQTT_UNSPECIFIED = 0x80, /* this and all higher codes are failures */
     MQTT_MALFORMED = 0x81,
@@ -53,13 +52,10 @@ enum mqtt_reason {
     MQTT_RECEIVE_MAX_EXCEEDED = 0x93,
     MQTT_BAD_ALIAS = 0x94,
     MQTT_TOO_LARGE = 0x95,
-    MQTT_RATE_TOO_HIGH = 0x96,
     MQTT_QUOTA_EXCEEDED = 0x97,
     MQTT_ADMINISTRATIVE = 0x98,
     MQTT_BAD_PAYLOAD = 0x99,
     MQTT_USE_ANOTHER_SERVER = 0x9C,
-    MQTT_NO_SHARES = 0x9E,
-    MQTT_CONNECTION_RATE = 0x9F,
     MQTT_CONNECT_TIME = 0xA0
 };
 
