@@ -129,7 +129,7 @@ story('a post that asks for confirmation succeeds only if its session has got it
   const data = JSON.stringify({ id: 9, publish: { channel: 'turns', data: 1 } });
   const post = async (query, to) => (await request(`${n2.url}/emulation${query}`, { method: 'POST', body: JSON.stringify({ session: to, node, data }) })).status;
   const gone = '0'.repeat(session.length);
-  assert.deepEqual(await Promise.all([post('?confirm=1', session), post('?confirm=1', gone), post('', gone)]), [204, 503, 204]);
+  assert.deepEqual(await Promise.all([post('?confirm=1', session), post('?confirm=1', gone), post('', gone)]), [204, 504, 204]);
   connection.close();
 });
 

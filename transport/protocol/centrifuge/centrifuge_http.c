@@ -201,6 +201,8 @@ static void answer_post(struct session *s, dun_err e, struct dun_slice json)
         proto_http_text(s, 404, "the peer of this session is gone; connect again\n", NULL);
     } else if (e == DUN_E_TOO_BIG) {
         proto_http_text(s, 413, too_big_text, NULL);
+    } else if (e == DUN_E_TIMEOUT) {
+        proto_http_text(s, 504, "the commands may or may not have run; connect again\n", NULL);
     } else {
         proto_http_text(s, 503, "this peer cannot hand the commands on now\n",
                         "Retry-After: 1\r\n");
@@ -209,7 +211,7 @@ static void answer_post(struct session *s, dun_err e, struct dun_slice json)
 
 static void answer_confirmed(struct session *s, bool confirmed)
 {
-    answer_post(s, confirmed ? DUN_OK : DUN_E_UNREADY, dun_slice("", 0));
+    answer_post(s, confirmed ? DUN_OK : DUN_E_TIMEOUT, dun_slice("", 0));
     session_resume(s);
 }
 
