@@ -203,6 +203,7 @@ provokes(['cpu_short'], async (sees) => {
     rmdirSync(group);
   }
 }, full && process.getuid() === 0);
+if (full && process.getuid() !== 0) console.log('skipped: only root can limit the processor time of a peer');
 
 provokesInFull(['disk_slow', 'two_clusters'], async (sees) => {
   const cluster = await (await diskCluster({ extra: set('store.max_memory=16MiB') })).start();
