@@ -188,8 +188,7 @@ static void tell_progress(struct vsr *v, uint32_t to)
     bool by_itself = v->roster.quorum <= 2 && replica_in(v->members, to);
     if (by_itself && !vsr_waits_for_disk(v)) return;
     uint64_t synced = vsr_held(v) < p->sent ? vsr_held(v) : p->sent;
-    bool has_synced =
-        by_itself && vsr_is_primary(v) && synced > p->synced_sent && synced > v->commit;
+    bool has_synced = by_itself && synced > p->synced_sent && synced > v->commit;
     bool knows = by_itself && p->ack >= v->commit && p->synced_sent >= v->commit;
     if (!has_synced && (knows || p->commit_sent >= v->commit)) return;
     struct wire_frame f;
