@@ -226,7 +226,7 @@ bool journal_will_be_complete(const struct journal *j)
 
 struct dun_slice journal_persistable(const struct dun_blob *op, struct dun_buf *blank)
 {
-    /* Every internal channel has this character, and the search costs far less than decoding. */
+    /* Each channel that may not persist has this character. The search costs less than decoding. */
     if (memchr(op->data, '~', op->len) == NULL) return dun_blob_slice(op);
     struct store_op decoded;
     dun_err e = store_op_decode(dun_blob_slice(op), &decoded);
