@@ -8,7 +8,7 @@ import { listen, order, say, task } from './say.mjs';
 
 const mqtt = createRequire(new URL('../e2e/', import.meta.url))('mqtt');
 
-const PUBLISH_EVERY_MS = 250;
+const PUBLISH_EVERY_MS = task.everyMs ?? 250;
 const WAITING_MAX = 4; // After a reconnect, MQTT.js repeats unacknowledged publishes one at a time.
 const LOOK_EVERY_MS = 200;
 const NOT_FOUND = 0x92; // A PUBCOMP may have this reason if its PUBREL was repeated.

@@ -1,5 +1,7 @@
 // The story in the lab: kill -9, freeze, cut, drain, and a rolling restart of all peers, with clients by DNS,
-// by HAProxy and by dunlin-client at once. Then HAProxy must know a peer that lives, but is not ready. Started by with_lab.
+// by HAProxy and by dunlin-client at once, and in a full run with MQTT devices too. Then HAProxy must know a peer that
+// lives, but is not ready. Started by with_lab.
+import { pick } from '../e2e/lib/env.mjs';
 import { request } from '../e2e/lib/http.mjs';
 import { until } from '../e2e/lib/wait.mjs';
 import { drain } from './haproxy.mjs';
@@ -22,7 +24,7 @@ const freeze = (machine) => ({ ...faults.freeze(machine), cutBy: 'haproxy' });
 const { kill, cut, restart } = faults;
 const kept = await tell(
   { ...place, ways: [byName, haproxy, ...bySelves] },
-  { channels: 4, rate: 40, sdk: 12, sse: 4, helper: HELPERS },
+  { channels: 4, rate: 40, sdk: 12, sse: 4, helper: HELPERS, mqtt: pick(0, 0, 8) },
   [...atEach(kill, freeze, cut), drain(), ...atEach(restart), ...rounds(kill, restart)],
 );
 await unreadyIsDown();

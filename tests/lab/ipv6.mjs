@@ -33,7 +33,7 @@ on('node1', ['nft', 'delete', 'table', 'inet', 'dunlin']);
 
 const kept = await tell(
   { ...place, ways: [byName, byBalancer('haproxy')] },
-  { channels: 2, rate: 20, sdk: 3, sse: 2 },
+  { channels: 2, rate: 20, sdk: 3, sse: 2, mqtt: 4 },
   [faults.kill('node1')],
 );
 

@@ -1,6 +1,6 @@
 // The machines of the lab: the same as those of the Vagrantfile, with the same names, addresses and files.
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dunlin, dunlind } from '../e2e/lib/env.mjs';
@@ -77,7 +77,7 @@ export function install(dir) {
       mkdirSync(join(dir, name, 'log/nginx'), { recursive: true });
     }
     if (programs.includes('dunlind')) {
-      place('dunlin/dunlin.yaml', deployed(`vagrant/${name}.yaml`));
+      appendFileSync(place('dunlin/dunlin.yaml', deployed(`vagrant/${name}.yaml`)), readFileSync(deployed('vagrant/mqtt.yaml')));
       chmodSync(place('dunlin/cluster.key', key), 0o600);
       place('dnsmasq.d/dunlin.conf', deployed('vagrant/dnsmasq.conf'));
     }

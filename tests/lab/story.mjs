@@ -5,6 +5,7 @@
 // (3) The verdict is the checker's, from what clients saw; each way has one of its own, so no message is
 //     excused because it came by another.
 // (4) Clients of dunlin-client choose their peers by themselves. In the end they are spread by weight again.
+// (5) MQTT may repeat a message, so its devices are judged by the rules of checker_mqtt.mjs.
 //
 // A Place is { peers: [{ name, url }], ways: [{ name, url, ws, tool }], nameServers, headers, words }:
 //   peers        asked at their URLs whether they are ready, from here
@@ -34,11 +35,15 @@ const RETURN_MS = 3000; // within it, clients of dunlin-client go home: instead 
 const SPREAD_MS = 60_000; // it may take 8 times as long after many faults
 const SPREAD_MAX = 0.2; // how far a peer may be from its share of them
 const WAITING_MAX = 24; // publishes: on a busy machine, more would only repeat each other's TLS handshakes
+const ROAM_MS = [1000, 3000]; // how long an MQTT device stays at one peer; half of them stay ten times as long
 const POLL_MS = 50;
 const STEADY_POLLS = 3; // answers of 200 in a row, as one may come before a peer knows that it slept
 
 export class Story {
-  /** @size: { channels, rate, sdk, sse, helper }: messages a second, and clients by each way. */
+  /**
+   * @size: { channels, rate, sdk, sse, helper, mqtt }: messages a second, and clients by each way. MQTT devices are
+   * optional, and use only the first way.
+   */
   constructor(place, size) {
     this.place = place;
     this.size = size;
@@ -47,6 +52,7 @@ export class Story {
     this.broken = [];
     const judged = () => ({ checker: new Checker(), report: new Report(this.channels, true) });
     this.ways = new Map(place.ways.map(({ name }) => [name, judged()]));
+    [this.first] = this.ways.values();
     this.expected = 0; // subscriptions
     this.cuts = new Map(); // way and kind -> ms from the beginning of each fault to the first client cut off
     this.struck = undefined; // { kind, at, ways: those that have noticed } while a fault goes on
@@ -67,6 +73,7 @@ export class Story {
   event(event) {
     if (event.e === 'fault') this.problem(event.text);
     else if (event.e === 'ack') for (const way of this.ways.values()) testify(event, way);
+    else if (event.e.startsWith('mqtt_')) testify(event, this.first);
     else if (event.who !== undefined) {
       const [way, kind] = event.who.split('-');
       testify(event, this.ways.get(way));
@@ -87,14 +94,14 @@ export class Story {
     for (const { report, checker } of this.ways.values()) fn(report, checker);
   }
 
-  /** All peers are ready, hear each other, and hold everything: then the next may go. */
+  /** All peers are ready voters, hear each other, and hold everything: then the next may go. */
   async ready() {
     const steady = async ({ name, url }) => {
       let good = 0;
       const isReady = async () => {
         const { text } = await request(`${url}/readyz`, { timeoutMs: 1000, agent: false });
-        const { ready, voters, voters_heard: heard, groups, groups_normal: normal } = JSON.parse(text);
-        const whole = ready && heard === voters && normal === groups;
+        const { ready, voter, voters, voters_heard: heard, groups, groups_normal: normal } = JSON.parse(text);
+        const whole = ready && voter && heard === voters && normal === groups;
         good = whole ? good + 1 : 0;
         if (!whole) throw new Error(text);
         return good >= STEADY_POLLS;
@@ -124,6 +131,16 @@ export class Story {
     this.expected++;
   }
 
+  /** Together, the devices publish as many messages as the API's publisher. Each subscribes to those of all. */
+  #startDevices() {
+    const { mqtt: count, rate } = this.size;
+    const { ways, nameServers } = this.place;
+    const travellers = Array.from({ length: count }, (_, i) => `mqtt${i + 1}`);
+    this.first.checker.mqtt.expect(travellers, travellers.map((who) => `load/${who}`));
+    const task = { peers: [ways[0]], nameServers, travellers, roamMs: ROAM_MS, everyMs: (1000 * count) / rate, seed: 1 };
+    return this.workers.worker('client', 'mqtt', task);
+  }
+
   /** All clients are there, and every channel is published to. */
   async begin() {
     await this.ready();
@@ -138,7 +155,8 @@ export class Story {
     });
     const { rate } = this.size;
     const publishing = { peers: others, channels: this.channels, nameServers, headers, rate, waitingMax: WAITING_MAX };
-    this.publisher = this.workers.worker('client', 'publish', publishing);
+    this.publishers = [this.workers.worker('client', 'publish', publishing)];
+    if (this.size.mqtt > 0) this.publishers.push(this.#startDevices());
     await this.goesOn();
   }
 
@@ -147,7 +165,7 @@ export class Story {
     const from = now();
     await until('every client goes on', HEARD_MS, () => {
       const reports = [...this.ways.values()].map(({ report }) => report);
-      const silent = reports.flatMap((report) => report.silentSince(from));
+      const silent = [...reports, this.first.checker.mqtt].flatMap((one) => one.silentSince(from));
       const heard = sum(reports, (report) => report.lastPub.size);
       const acked = reports.every((report) => report.ackedSince(from));
       if (acked && silent.length === 0 && heard >= this.expected) return true;
@@ -216,8 +234,10 @@ export class Story {
 
   /** Publishing ends, and every client gets the rest. */
   async end() {
-    this.publisher.stdin.write('quiet\n');
-    await this.publisher.quiet;
+    for (const { stdin } of this.publishers) stdin.write('quiet\n');
+    await Promise.all(this.publishers.map(({ quiet }) => quiet));
+    // What is still unsettled after this time is reported by finish().
+    await until('MQTT has settled', HEARD_MS, () => this.first.checker.mqtt.unsettled().length === 0).catch(() => {});
     await until('every client has everything', HEARD_MS, () => {
       const [late] = [...this.ways.values()].flatMap(({ checker }) => checker.behind());
       if (late === undefined) return true;
@@ -245,6 +265,8 @@ export class Story {
       ),
       acked: checkers[0].ackedCount,
       delivered: count('deliveredCount'),
+      mqtt_acked: this.first.checker.mqtt.acked.length,
+      mqtt_delivered: this.first.checker.mqtt.deliveries,
       lost: count('lost'),
       duplicated: count('duplicated'),
       reordered: count('reordered'),

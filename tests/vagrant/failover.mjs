@@ -1,5 +1,5 @@
-// What happens to clients while peers are killed and restarted, and machines are switched off, suspended and unplugged:
-// see scripts/vagrant-failover.
+// What happens to clients while peers are killed and restarted, and machines are switched off, replaced, suspended and
+// unplugged: see scripts/vagrant-failover.
 import { parseArgs } from 'node:util';
 import { request } from '../e2e/lib/http.mjs';
 import { until } from '../e2e/lib/wait.mjs';
@@ -28,14 +28,14 @@ async function form() {
 const { values: options } = parseArgs({
   options: { lb: { type: 'boolean' }, full: { type: 'boolean' }, rate: { type: 'string', default: '40' } },
 });
-const { halt, suspend, unplug, kill, restart } = faults;
+const { halt, replace, suspend, unplug, kill, restart } = faults;
 if (options.full) await form();
 const kept = await tell(
   { ...place, ways: [byName, ...(options.lb ? [byBalancer] : []), ...bySelves] },
-  { channels: 4, rate: Number(options.rate), sdk: 12, sse: 4, helper: HELPERS },
+  { channels: 4, rate: Number(options.rate), sdk: 12, sse: 4, helper: HELPERS, mqtt: 8 },
   options.full
     ? [...atEach(kill, suspend, unplug, restart), ...rounds(kill, restart)]
-    : [halt('node2'), suspend('node3'), unplug('node1')],
+    : [kill('node1'), halt('node2'), replace('node3'), suspend('node1'), unplug('node2')],
 );
 PEERS.forEach(closeShell);
 process.exitCode = kept ? 0 : 1;

@@ -92,8 +92,15 @@ const asRoot = (command) => async (machine) => {
 export const service = (verb) => asRoot(`systemctl ${verb} dunlind`);
 const findPeer = asRoot('pid=$(systemctl show -P MainPID dunlind) && [ "$pid" != 0 ]');
 
+/** The new machine has the name and the address of the old one, and an empty disk. */
+async function rebuild(machine) {
+  await vagrant('destroy', '--force', machine);
+  await vagrant('up', machine);
+}
+
 export const faults = {
   halt: fault('halt', 0, act('halt'), (machine) => vagrant('up', machine), closeShell),
+  replace: fault('replace', 0, act('halt'), rebuild, closeShell),
   suspend: fault('suspend', 2500, act('suspend'), (machine) => vagrant('resume', machine)),
   unplug: fault('unplug', 2500, act('unplug'), act('plug')),
   kill: fault('kill', 1000, asRoot('kill -9 "$pid"'), () => {}, findPeer), // systemd starts it again
