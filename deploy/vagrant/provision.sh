@@ -42,7 +42,7 @@ peer() {
     install_packages --no-upgrade dnsmasq
     install -m 644 $deploy/vagrant/dnsmasq.conf /etc/dnsmasq.d/dunlin.conf
     systemctl restart dnsmasq
-    cat "$deploy/vagrant/$HOSTNAME.yaml" $deploy/vagrant/mqtt.yaml |
+    cat "$deploy/vagrant/$HOSTNAME.yaml" $deploy/vagrant/mqtt.part |
         install -m 640 -g dunlin /dev/stdin /etc/dunlin/dunlin.yaml
     install -m 640 -g dunlin /dev/stdin /etc/dunlin/cluster.key <<<"$CLUSTER_KEY"
     # Not in the files, because scripts/lab runs all of these on one machine.

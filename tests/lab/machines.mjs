@@ -77,7 +77,7 @@ export function install(dir) {
       mkdirSync(join(dir, name, 'log/nginx'), { recursive: true });
     }
     if (programs.includes('dunlind')) {
-      appendFileSync(place('dunlin/dunlin.yaml', deployed(`vagrant/${name}.yaml`)), readFileSync(deployed('vagrant/mqtt.yaml')));
+      appendFileSync(place('dunlin/dunlin.yaml', deployed(`vagrant/${name}.yaml`)), readFileSync(deployed('vagrant/mqtt.part')));
       chmodSync(place('dunlin/cluster.key', key), 0o600);
       place('dnsmasq.d/dunlin.conf', deployed('vagrant/dnsmasq.conf'));
     }
