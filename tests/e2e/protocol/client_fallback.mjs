@@ -127,9 +127,12 @@ story('a post that asks for confirmation succeeds only if its session has got it
   const connection = new Connection(n1, { kind: 'two-way', route: 'http_stream' });
   const { session, node } = (await connection.connect({})).connect;
   const data = JSON.stringify({ id: 9, publish: { channel: 'turns', data: 1 } });
-  const post = async (query, to) => (await request(`${n2.url}/emulation${query}`, { method: 'POST', body: JSON.stringify({ session: to, node, data }) })).status;
+  const long = Array(5000).fill(data).join('\n'); // A peer hands on such a post in parts.
+  const post = async (query, to, commands = data) =>
+    (await request(`${n2.url}/emulation${query}`, { method: 'POST', body: JSON.stringify({ session: to, node, data: commands }) })).status;
   const gone = '0'.repeat(session.length);
-  assert.deepEqual(await Promise.all([post('?confirm=1', session), post('?confirm=1', gone), post('', gone)]), [204, 504, 204]);
+  const posts = [post('?confirm=1', session), post('?confirm=1', gone), post('', gone), post('?confirm=1', gone, long), post('', gone, long)];
+  assert.deepEqual(await Promise.all(posts), [204, 504, 204, 504, 204]);
   connection.close();
 });
 

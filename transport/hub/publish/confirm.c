@@ -45,5 +45,5 @@ dun_err confirm_relayed(struct session *s, struct dun_slice peer,
     if (e == DUN_OK && relay_ask(s->hub, peer, key, &c->question)) return DUN_E_MORE;
     wait_leave(&c->waiter);
     dun_free(c);
-    return e;
+    return e == DUN_OK ? DUN_OK : DUN_E_TIMEOUT;
 }

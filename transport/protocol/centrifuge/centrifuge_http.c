@@ -242,10 +242,9 @@ static dun_err hand_on(struct session *s, const struct cmd_codec *codec, struct 
     return e == DUN_OK && confirms ? confirm_relayed(s, post.node, key, answer_confirmed) : e;
 }
 
-/* Hands on the commands of a long post whenever POST_MAX bytes of it have arrived. Such a post is
- * always confirmed, because its URL is no longer known at its end. */
+/* Hands on the commands of a long post whenever POST_MAX bytes of it have arrived. */
 static void take_long_post(struct session *s, const struct cmd_codec *codec, struct dun_slice bytes,
-                           bool last)
+                           bool last, bool confirms)
 {
     struct dun_buf *body = &session_extra(s)->fragments, front = {0};
     dun_err e = DUN_OK;
@@ -260,19 +259,29 @@ static void take_long_post(struct session *s, const struct cmd_codec *codec, str
     }
     dun_buf_deinit(&front);
     if (e == DUN_OK && !last) return;
-    if (e == DUN_OK) e = hand_on(s, codec, dun_buf_view(body), true);
+    if (e == DUN_OK) e = hand_on(s, codec, dun_buf_view(body), confirms);
     dun_buf_deinit(body);
     answer_post(s, e, dun_slice("", 0));
 }
 
 static void take_long_json(struct session *s, struct dun_slice bytes, bool last)
 {
-    take_long_post(s, &cmd_json, bytes, last);
+    take_long_post(s, &cmd_json, bytes, last, false);
 }
 
 static void take_long_pb(struct session *s, struct dun_slice bytes, bool last)
 {
-    take_long_post(s, &cmd_pb, bytes, last);
+    take_long_post(s, &cmd_pb, bytes, last, false);
+}
+
+static void take_confirmed_json(struct session *s, struct dun_slice bytes, bool last)
+{
+    take_long_post(s, &cmd_json, bytes, last, true);
+}
+
+static void take_confirmed_pb(struct session *s, struct dun_slice bytes, bool last)
+{
+    take_long_post(s, &cmd_pb, bytes, last, true);
 }
 
 static bool asks_confirmation(struct session *s, const struct http_request *req)
@@ -288,7 +297,10 @@ void centrifuge_http_emulation(struct session *s, const struct http_request *req
     bool binary = is_binary(req);
     if (!proto_http_origin_ok(s, req)) return;
     if (dun_slice_is(req->method, "POST") && !req->whole && req->content_length > POST_MAX) {
-        proto_http_stream_body(s, req, binary ? take_long_pb : take_long_json);
+        if (asks_confirmation(s, req))
+            proto_http_stream_body(s, req, binary ? take_confirmed_pb : take_confirmed_json);
+        else
+            proto_http_stream_body(s, req, binary ? take_long_pb : take_long_json);
     } else if (has_body(s, req, POST_MAX)) {
         answer_post(s,
                     hand_on(s, binary ? &cmd_pb : &cmd_json, req->body, asks_confirmation(s, req)),
