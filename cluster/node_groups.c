@@ -256,7 +256,7 @@ static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
     if (max > room) max = room;
     struct dun_blob *drops[DROPS_MAX * EXPIRIES_PER_DROP + 1];
     struct store_idle pass;
-    struct store_op op;
+    struct store_op op = {0};
     uint32_t count = 0;
     dun_err e = DUN_OK;
     retention_begin_pass(&n->retention, group, &pass);

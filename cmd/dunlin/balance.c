@@ -124,7 +124,8 @@ enum balance_verdict balance_plan(struct balance *b, struct balance_peer *peers,
     /* The remainder of the division has to stay somewhere, so it is moved only if nothing else is. */
     uint64_t sum = count_above(peers, count, (total + count - 1) / count);
     if (sum == 0) sum = count_above(peers, count, total / count);
-    DUN_ASSERT(sum > 0 && excess >= sum); /* uneven peers cannot all be at or below the mean */
+    DUN_ASSERT(sum > 0 && excess > 0); /* uneven peers cannot all be at or below the mean */
+    DUN_ASSERT(excess >= sum);
     if (is_stuck(b, excess, count)) return BALANCE_STUCK;
     uint64_t moves = count_moves(b, excess, count) * sum / excess;
     if (moves == 0) moves = 1;
