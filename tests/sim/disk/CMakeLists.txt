@@ -7,6 +7,8 @@ set(disk $<TARGET_FILE:dunlin-sim-disk>)
 sim_test(clean_disk sh -c "exec ${disk} --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 5 + 1))")
 # Only a peer with damaged files knows of the last change of members.
 sim_test(disk_seed_444 ${disk} --seed 444)
+# Both voters lose their disks and found a new cluster. Then one is restored from a backup of the old cluster.
+sim_test(disk_seed_595643982 ${disk} --seed 595643982)
 
 file(READ ${CMAKE_SOURCE_DIR}/store/journal/journal_rules.h journal_rules)
 string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${journal_rules}")

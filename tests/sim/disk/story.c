@@ -57,9 +57,40 @@ static void operate(struct world *w, uint64_t voters)
     if (w->changing) peer_change(&w->peers[world_draw(w, 0, w->peer_count - 1)], &asked);
 }
 
+static struct identity_status identity_of(const struct peer *p)
+{
+    struct node_status status = {0};
+    if (p->node != NULL) node_status(p->node, &status);
+    return status.identity;
+}
+
+/* A backup that is restored after a new founding brings the earlier cluster back, and only the
+ * operator may end one of the two. Returns false unless a peer waits for that reason. */
+static bool end_two_clusters(struct world *w)
+{
+    struct dun_id ended = {0};
+    for (uint32_t i = 0; i < w->peer_count; i++) {
+        struct identity_status s = identity_of(&w->peers[i]);
+        uint64_t since_ms = w->now_ms - w->restored_ms;
+        if (s.stray && s.messages != 0 && s.age_ms >= since_ms && s.other_age_ms >= since_ms)
+            ended = s.id;
+    }
+    if (dun_id_is_none(ended)) return false;
+    for (struct peer *p = w->peers; p < w->peers + w->peer_count; p++) {
+        if (!dun_id_equal(identity_of(p).id, ended)) continue;
+        peer_crash(p, false);
+        memory_disk_set_aside(&p->disk);
+        check_note_aside(w, p);
+        memory_disk_deinit(&p->disk);
+        p->expect_complete = false;
+    }
+    return true;
+}
+
 static void converge(struct world *w, const char *when)
 {
     for (uint64_t end = w->now_ms + CONVERGE_MS; !world_failed(w) && !check_converged(w);) {
+        if (w->now_ms >= end && end_two_clusters(w)) end += CONVERGE_MS;
         if (w->now_ms >= end) world_fail(w, "the peers do not agree %s", when);
         if (w->healing && world_draw(w, 0, 20) == 0) operate(w, UINT64_MAX);
         run_ms(w, 20, false);
@@ -138,6 +169,7 @@ static void damage(struct world *w, struct peer *p, uint64_t down_ms)
         world_trace(w, "%s IS RESTORED", p->name);
         memory_disk_copy(&p->disk, &p->backup);
         p->restored = true;
+        w->restored_ms = w->now_ms;
         return;
     }
     p->damaged = true;

@@ -102,7 +102,8 @@ struct world {
     struct journal_config journal;
 
     struct peer peers[PEERS_MAX];
-    bool healing; /* the faults have ended */
+    bool healing;         /* the faults have ended */
+    uint64_t restored_ms; /* when a backup was last restored */
     uint32_t message_count;
     bool set_aside[MESSAGES_MAX + 1]; /* by message */
     struct position *positions;
