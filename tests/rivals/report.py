@@ -61,7 +61,7 @@ def paragraph(text: str) -> str:
     return textwrap.fill(text, 120, break_on_hyphens=False, break_long_words=False)
 
 
-def manual_parts(results: list[Result], outages: str) -> list[str]:
+def manual_parts(results: list[Result], outages: str, sessions: str) -> list[str]:
     chosen = [result for comparison in IN_MANUAL for result in results if result.comparison == comparison]
     return [
         comparison_table(chosen, targets=False),
@@ -70,15 +70,16 @@ def manual_parts(results: list[Result], outages: str) -> list[str]:
                   "longest time that any client went without a message. The numbers of clients disconnected and "
                   "told of a gap are medians over all kills."),
         outages,
+        "In the next table, the server of an MQTT subscriber with QoS 1 is killed. MQTT allows repeated messages.",
+        sessions,
     ]
 
 
-def readme_parts(targets: list[Result], others: list[Result], sessions: str) -> list[str]:
+def readme_parts(targets: list[Result], others: list[Result]) -> list[str]:
     return [
         comparison_table(targets, in_manual=IN_MANUAL),
         "The project has set no target for the following comparisons:",
         comparison_table([result for result in others if result.comparison not in IN_MANUAL]),
-        sessions,
     ]
 
 
@@ -92,8 +93,8 @@ def write_manual(docs: Path, setup: dict[str, str], runs: list[Run]) -> None:
         sys.exit(f"scripts/rivals: wrote nothing, because rows of {', '.join(sorted(lacking))} failed or are missing")
     check_marks(docs)
     source = paragraph(provenance(setup, len(runs)))
-    chosen = manual_parts(targets + others, outage_table(runs))
-    rest = readme_parts(targets, others, session_table(runs))
+    chosen = manual_parts(targets + others, outage_table(runs), session_table(runs))
+    rest = readme_parts(targets, others)
     print()
     if docs.resolve() == MANUAL:
         write_between_marks(docs / PAGE, [source, *chosen])

@@ -95,7 +95,7 @@ TARGETS = [
     mqtt_idle("one topic", 1),
     mqtt_idle("a topic each", 10000),
     # A loss fails Dunlin's row, so a result here also means that nothing was lost.
-    Comparison("W16", "Longest pause of an MQTT session whose peer is killed, without a loss", BACKGROUND,
+    Comparison("W16", "Longest pause of an MQTT session in three kills of its peer, without a loss", BACKGROUND,
                "three voters", "longest_pause_ms", "dunlin3+key background", (), target=1000, lower_is_better=True,
                unit="ms"),
 ]
@@ -143,4 +143,8 @@ IN_MANUAL = [
     row("W1c", "deliv_cpu_s", MEMORY, "16 in flight"),
     row("W3t", "rss_bytes_conn", MEMORY, "10,000 clients", CENTRIFUGO),
     row("W3t", "conns_cpu_s", MEMORY, "10,000 clients", BUN),
+    row("W13", "acked_cpu_s", BACKGROUND, "64 in flight", NATS_CLUSTER),
+    row("W13", "acked_cpu_s", BACKGROUND, "64 in flight", MOSQUITTO),
+    row("W14", "deliv_cpu_s", MEMORY, "three voters", NATS_CLUSTER),
+    row("W15", "rss_bytes_conn", MEMORY, "a topic each"),
 ]
