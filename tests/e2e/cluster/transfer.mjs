@@ -1,5 +1,5 @@
 // State transfer beside one large, busy channel: a peer that restarts or pauses catches up while the
-// load goes on, and the others keep their clients. The full run has the sizes of tests/bench/README.md.
+// load goes on, and the others keep their clients.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { delayed } from '../lib/delay.mjs';
