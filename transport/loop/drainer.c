@@ -7,9 +7,10 @@
 
 _Static_assert((int)LOOP_WORKERS_MAX <= (int)DRAIN_WORKERS_MAX, "each worker has its count");
 
-void drainer_init(struct drainer *d, uint64_t time_ms)
+void drainer_init(struct drainer *d, uint64_t time_ms, uint32_t workers)
 {
     d->drain.time_ms = time_ms;
+    d->drain.workers = workers;
     int e = pthread_mutex_init(&d->lock, NULL);
     DUN_ASSERT(e == 0);
 }

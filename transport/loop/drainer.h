@@ -14,7 +14,7 @@ struct drainer {
     struct drain drain; /* under lock */
 };
 
-void drainer_init(struct drainer *d, uint64_t time_ms); /* zeroed before */
+void drainer_init(struct drainer *d, uint64_t time_ms, uint32_t workers); /* zeroed before */
 void drainer_deinit(struct drainer *d);
 
 /* Any thread may call these. */

@@ -200,7 +200,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     l->mail.groups = c->group_count;
     reports_init(&l->reports);
     sampler_init(&l->sampler);
-    drainer_init(&l->drainer, c->drain_ms);
+    drainer_init(&l->drainer, c->drain_ms, c->workers);
     snprintf(l->status.reason, sizeof l->status.reason, "starting");
     l->status.node.code = "recovering";
     l->status_ms = dun_clock_mono_ms();

@@ -28,6 +28,7 @@ static void leave_service(struct drain *d, enum drain_mode mode, uint64_t now_ms
 {
     if (d->mode == DRAIN_NONE) {
         d->since_ms = now_ms;
+        d->refusing = 0;
         d->admits_until_ms = now_ms + drain_admits_ms(mode, d->time_ms);
     }
     d->mode = mode;
@@ -90,6 +91,7 @@ uint32_t drain_take(struct drain *d, uint32_t worker, uint32_t waiting, uint64_t
     uint64_t sum = 0;
     uint32_t workers = 0;
     d->waiting[worker] = waiting;
+    if (st.refuses) d->refusing |= UINT64_C(1) << worker;
     if (!drain_is_moving(&st)) return 0;
     for (uint32_t i = 0; i < DRAIN_WORKERS_MAX; i++) {
         sum += d->waiting[i];
@@ -112,9 +114,12 @@ uint32_t drain_take(struct drain *d, uint32_t worker, uint32_t waiting, uint64_t
 struct drain_status drain_status(const struct drain *d, uint64_t now_ms)
 {
     uint32_t left = now_ms < d->ends_ms ? d->left : 0;
+    bool refuses = d->mode != DRAIN_NONE && now_ms >= d->admits_until_ms;
+    bool all_know = (uint32_t)__builtin_popcountll(d->refusing) == d->workers;
     return (struct drain_status){.mode = d->mode,
                                  .drained = d->mode == DRAIN_BY_ORDER,
-                                 .refuses = d->mode != DRAIN_NONE && now_ms >= d->admits_until_ms,
+                                 .refuses = refuses,
+                                 .all_refuse = refuses && all_know,
                                  .rate = d->mode == DRAIN_BY_ORDER || left > 0 ? d->rate : 0,
                                  .left = left,
                                  .moved = d->moved,

@@ -5,6 +5,7 @@
  *     of client.drain_time, and serves other requests throughout.
  * (2) A stop overrides every order, and takes no further one.
  * (3) An order to move some clients ends by itself, also if the clients have left meanwhile.
+ * (4) A worker learns that the time of (1) is over only at its next step, and admits clients until then.
  * Sans-I/O. The caller passes the monotonic time, and holds a lock (loop/drainer.h). */
 #ifndef DUN_TRANSPORT_STATUS_DRAIN_H
 #define DUN_TRANSPORT_STATUS_DRAIN_H
@@ -36,15 +37,18 @@ struct drain_status {
     enum drain_mode mode;
     bool drained;     /* the mode is DRAIN_BY_ORDER */
     bool refuses;     /* the time of (1) is over */
+    bool all_refuse;  /* and every worker knows that; see (4) */
     uint32_t rate;    /* of the order that is being carried out; else 0 */
     uint32_t left;    /* clients that an order to move has yet to disconnect */
     uint64_t moved;   /* clients disconnected since the start */
     uint64_t time_ms; /* client.drain_time */
 };
 
-/* Zero-initialise, and set time_ms. */
+/* Zero-initialise, and set time_ms and workers. */
 struct drain {
     uint64_t time_ms;
+    uint32_t workers;
+    uint64_t refusing; /* a bit for each worker; see (4) */
     enum drain_mode mode;
     uint32_t rate, left;
     uint64_t since_ms;        /* when /readyz began to fail */

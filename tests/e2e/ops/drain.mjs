@@ -141,6 +141,17 @@ story('drained voters keep the cluster whole, and the last one is refused', asyn
   await listeners.dialNoMore();
 });
 
+story('a peer admits no client once it has said that it is drained', async () => {
+  const { peers: [n1] } = await startCluster({ peers: 1, config: CONFIG });
+  const isDrained = async () => (await call(n1, 'drain', { peer: 'n1', dry_run: true })).state === 'drained';
+  for (let round = 0; round < 3; round++) {
+    await call(n1, 'drain', { peer: 'n1', force: true });
+    await until('n1 is drained', 20_000, isDrained, { every: 1 });
+    assert.equal((await request(`${n1.url}/events/c0`, { agent: false })).status, 503);
+    await call(n1, 'drain', { peer: 'n1', undo: true });
+  }
+});
+
 story('a loop of drains leaves one peer, and a frozen peer is not said to have refused', async () => {
   const { peers: [n1, n2] } = await startCluster({ config: CONFIG });
   await refused(n1, /names one peer/, 'rebalance', '--peers', 'n1,n1');

@@ -141,7 +141,7 @@ static void write_result(const struct hub *h, const struct hub_status *st, const
                          struct dun_buf *b)
 {
     uint64_t clients = st->counters[COUNTER_CLIENTS];
-    const char *state = st->drain.refuses && clients == 0 ? "drained" : "draining";
+    const char *state = st->drain.all_refuse && clients == 0 ? "drained" : "draining";
     struct json_obj reply = json_obj_begin(b);
     struct json_obj o = json_obj_object(&reply, "result");
     json_obj_str(&o, "peer", h->options->name);

@@ -65,6 +65,24 @@ static void a_move_ends_and_evens_out_the_workers(void **state)
     assert_int_equal(run_for(&p, 10000), 0);
 }
 
+static void a_peer_refuses_only_when_each_worker_does(void **state)
+{
+    (void)state;
+    struct peer p = {.drain.workers = WORKERS, .now_ms = START_MS};
+    for (int round = 0; round < 2; round++) {
+        give_order(&p, (struct drain_order){.type = DRAIN_ORDER_BEGIN, .rate = 1});
+        (void)run_for(&p, DRAIN_ADMITS_MS_MIN - STEP_MS);
+        p.now_ms += STEP_MS;
+        for (uint32_t w = 0; w < WORKERS; w++) {
+            assert_false(drain_status(&p.drain, p.now_ms).all_refuse);
+            (void)drain_take(&p.drain, w, 0, p.now_ms);
+        }
+        assert_true(drain_status(&p.drain, p.now_ms).all_refuse);
+        give_order(&p, (struct drain_order){.type = DRAIN_ORDER_UNDO});
+        assert_false(drain_status(&p.drain, p.now_ms).all_refuse);
+    }
+}
+
 static void a_stop_spreads_the_clients_over_its_time(void **state)
 {
     (void)state;
@@ -135,6 +153,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rate_is_that_of_all_workers),
         cmocka_unit_test(a_move_ends_and_evens_out_the_workers),
+        cmocka_unit_test(a_peer_refuses_only_when_each_worker_does),
         cmocka_unit_test(a_stop_spreads_the_clients_over_its_time),
         cmocka_unit_test(a_stop_is_short_if_nobody_can_come),
         cmocka_unit_test(a_chosen_client_gets_its_replies_first),
