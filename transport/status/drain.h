@@ -37,7 +37,7 @@ struct drain_status {
     enum drain_mode mode;
     bool drained;     /* the mode is DRAIN_BY_ORDER */
     bool refuses;     /* the time of (1) is over */
-    bool all_refuse;  /* and every worker knows that; see (4) */
+    bool all_refuse;  /* every worker has begun to refuse; see (4) */
     uint32_t rate;    /* of the order that is being carried out; else 0 */
     uint32_t left;    /* clients that an order to move has yet to disconnect */
     uint64_t moved;   /* clients disconnected since the start */
@@ -48,7 +48,7 @@ struct drain_status {
 struct drain {
     uint64_t time_ms;
     uint32_t workers;
-    uint64_t refusing; /* a bit for each worker; see (4) */
+    uint64_t refusing; /* a bit for each worker that has begun to refuse; see (4) */
     enum drain_mode mode;
     uint32_t rate, left;
     uint64_t since_ms;        /* when /readyz began to fail */
@@ -64,7 +64,8 @@ struct drain {
 uint64_t drain_admits_ms(enum drain_mode mode, uint64_t time_ms);
 void drain_apply(struct drain *d, const struct drain_order *order, uint64_t now_ms);
 /* Returns how many of its @waiting clients @worker must disconnect now. Each worker calls this many
- * times a second while it has clients and drain_is_moving(). */
+ * times a second while it has clients and drain_is_moving(). A worker without clients calls it too,
+ * until it has learnt that the peer refuses; see (4). */
 uint32_t drain_take(struct drain *d, uint32_t worker, uint32_t waiting, uint64_t now_ms);
 struct drain_status drain_status(const struct drain *d, uint64_t now_ms);
 /* Returns whether a stopping peer may go on to its last steps. @reachable: its client port is open. */
