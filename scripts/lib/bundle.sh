@@ -14,9 +14,10 @@ bundle_libraries() {
 # bundle_packages FILE...: prints the packages that own these files, and two that every bundle has parts of:
 # the certificate authorities, and msgpack-c, whose headers are compiled into the programs.
 bundle_packages() {
-    local path owners
+    local path resolved owners
     local -a paths
-    mapfile -t paths < <(realpath "$@" /usr/include/msgpack.h)
+    resolved=$(realpath "$@" /usr/include/msgpack.h) || return 1
+    mapfile -t paths <<<"$resolved"
     # dpkg knows a file either with /usr in front or without, so it is asked for both and fails for one.
     owners=$(dpkg-query -S "${paths[@]}" "${paths[@]#/usr}" 2>/dev/null || true)
     for path in "${paths[@]}"; do
