@@ -20,7 +20,9 @@ packages_package=(dpkg-dev file python3)
 packages_kafka=(maven default-jdk-headless openssl)
 
 # For tests/platform/image, in the form that packs programs which are already built.
-packages_image=(buildah busybox dnsmasq-base docker-compose iproute2 mosquitto-clients openssl python3-yaml runc)
+packages_image=(
+    buildah busybox chromium dnsmasq-base docker-compose iproute2 mosquitto-clients openssl python3-yaml runc socat
+)
 
 # For the other tests in tests/platform, and for the image built from source.
 packages_platform=(debootstrap debian-archive-keyring qemu-user)
