@@ -187,6 +187,7 @@ if(DUN_KAFKA AND DUN_KAFKA_TOPIC_IDS) # the files describe the default build
 endif()
 dun_test(scripts/tiers scripts 300 LOAD 2 COMMAND ${here}/scripts/test_tiers.py)
 dun_test(scripts/lint_shell scripts 120 COMMAND ${here}/scripts/lint_shell)
+dun_test(scripts/runs scripts 600 LOAD 2 COMMAND ${here}/scripts/test_runs.py)
 dun_test(scripts/hunt scripts 120 COMMAND ${here}/scripts/test_hunt.py)
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)
 

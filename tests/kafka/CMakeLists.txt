@@ -7,7 +7,7 @@ dun_test(kafka/producer kafka 600 LOAD 3 LONG
 
 add_executable(kafka_test_reader test_reader.c)
 target_link_libraries(kafka_test_reader dun_kafka PkgConfig::CMOCKA)
-dun_test(kafka/reader kafka 600 LOAD 2 LONG
+dun_test(kafka/reader kafka 600 LOAD 2 MEASURES LONG
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/reader $<TARGET_FILE:kafka_test_reader>)
 
 # For tests/e2e/kafka/kafka.mjs.

@@ -36,7 +36,7 @@ class Tiers(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.first, cls.second = listed(), listed("--second")
+        cls.first, cls.second = listed("--before-second"), listed("--second")
         cls.tests = registered()
 
     def labelled(self, *labels):
@@ -48,7 +48,7 @@ class Tiers(unittest.TestCase):
 
     def test_the_gate_runs_both_tiers(self):
         calls = re.findall(r"(?m)^(scripts/test\b[^_].*?)\s*\|\| failed", (ROOT / ".ci/run").read_text())
-        self.assertEqual([call.strip() for call in calls], ["scripts/test", "scripts/test --second"])
+        self.assertEqual([call.strip() for call in calls], ["scripts/test --before-second", "scripts/test --second"])
 
     def test_the_first_tier_has_the_unit_tests_and_no_sanitizer(self):
         units = {name for name in self.labelled("unit") if name.startswith("release ")}
