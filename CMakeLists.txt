@@ -67,7 +67,14 @@ pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
-find_library(HTTP_PARSER http_parser REQUIRED)
+# http-parser has no maintainer. It serves where the system lacks its successor, as Debian 12 does.
+pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp>=9.2)
+if(LLHTTP_FOUND)
+  set(HTTP_PARSER PkgConfig::LLHTTP)
+  set_property(SOURCE transport/codec/http.c PROPERTY COMPILE_DEFINITIONS DUN_LLHTTP)
+else()
+  find_library(HTTP_PARSER http_parser REQUIRED)
+endif()
 # Not through pkg-config: Debian 13's msgpack-c.pc has a relative include path, which CMake refuses.
 # The library was renamed in version 6.
 find_library(MSGPACK_LIBRARY NAMES msgpack-c msgpackc REQUIRED)

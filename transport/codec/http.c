@@ -1,16 +1,24 @@
 /* transport/codec/http.c: request and response heads.
  * (1) The head is looked at byte by byte once, as it arrives (find_head), and
- *     given to http_parser when whole: at most twice, whatever the pieces.
- * (2) http_parser gets exactly the head's bytes, never the body, so there is
+ *     given to the parser when whole: at most twice, whatever the pieces.
+ * (2) The parser gets exactly the head's bytes, never the body, so there is
  *     one opinion on where the body ends: ours.
- * (3) Its callbacks only note slices. No pointer of it outlives the call. */
+ * (3) Its callbacks only note slices. No pointer of it outlives the call.
+ * (4) The parser is llhttp or http_parser. test_http_parsers.c lists how they differ. */
 #include "transport/codec/http.h"
 
 #include "base/assert.h"
 #include "transport/codec/utf8.h"
 
-#include <http_parser.h>
 #include <strings.h>
+
+#ifdef DUN_LLHTTP
+#include <llhttp.h>
+typedef llhttp_t http_parser;
+typedef llhttp_settings_t http_parser_settings;
+#else
+#include <http_parser.h>
+#endif
 
 struct head { /* what the callbacks collect */
     struct http_headers *headers;
@@ -70,7 +78,7 @@ static dun_err find_head(struct http_reader *r, const uint8_t *buf, size_t len, 
     return DUN_E_MORE;
 }
 
-/* ---- http_parser's callbacks ---- */
+/* ---- the parser's callbacks ---- */
 
 static struct dun_slice joined(struct dun_slice s, const char *at, size_t len)
 {
@@ -117,6 +125,60 @@ static int on_complete(http_parser *p)
     struct head *h = p->data;
     h->complete = true;
     return 0;
+}
+
+static const http_parser_settings settings = {.on_url = on_url,
+                                              .on_header_field = on_field,
+                                              .on_header_value = on_value,
+                                              .on_headers_complete = on_complete};
+
+/* Starts @p, and gives it the pieces of one head. Returns HPE_OK or the library's error. */
+static int parse_pieces(http_parser *p, bool response, struct head *h,
+                        const struct dun_slice *pieces, size_t count)
+{
+#ifdef DUN_LLHTTP
+    llhttp_init(p, response ? HTTP_RESPONSE : HTTP_REQUEST, &settings);
+    p->data = h;
+    llhttp_errno_t err = HPE_OK;
+    for (size_t i = 0; i < count && err == HPE_OK; i++)
+        err = llhttp_execute(p, (const char *)pieces[i].data, pieces[i].len);
+    if (p->method > HTTP_SOURCE) return HPE_INVALID_METHOD; /* http_parser's methods end there */
+    return err == HPE_PAUSED_UPGRADE ? HPE_OK : (int)err;
+#else
+    http_parser_init(p, response ? HTTP_RESPONSE : HTTP_REQUEST);
+    p->data = h;
+    for (size_t i = 0; i < count && p->http_errno == HPE_OK; i++)
+        http_parser_execute(p, &settings, (const char *)pieces[i].data, pieces[i].len);
+    return p->http_errno;
+#endif
+}
+
+/* http_parser reads only the first letter of "HTTP/", and skips spaces and zeros before a status.
+ * llhttp refuses such lines as "Http/1.1  200 OK", so the parser gets their standard form. */
+static int parse_head(http_parser *p, bool response, struct head *h, struct dun_slice head)
+{
+    enum { NAME = sizeof "HTTP/" - 1, VERSION = sizeof "HTTP/1.1" - 1 };
+    const struct dun_slice name = dun_slice("HTTP/", NAME);
+    const uint8_t *line = head.data;
+    size_t len = (size_t)((const uint8_t *)memchr(line, '\r', head.len) - line);
+    if (len > VERSION && response) {
+        size_t at = VERSION + 1;
+        while (line[at] == ' ')
+            at++;
+        while (line[at] == '0' && line[at + 1] != ' ')
+            at++;
+        struct dun_slice pieces[] = {
+            name, {line + NAME, VERSION + 1 - NAME}, {line + at, head.len - at}};
+        return parse_pieces(p, true, h, pieces, DUN_COUNT(pieces));
+    }
+    if (len > VERSION && line[len - VERSION - 1] == ' ') {
+        size_t at = len - VERSION;
+        struct dun_slice pieces[] = {{line, at}, name, {line + at + NAME, head.len - at - NAME}};
+        if (line[at] == 'H') return parse_pieces(p, false, h, pieces, DUN_COUNT(pieces));
+        /* llhttp also speaks RTSP, and does not tell which protocol it has read. */
+        if (memcmp(line + at, "RTSP/", NAME) == 0) return HPE_INVALID_CONSTANT;
+    }
+    return parse_pieces(p, response, h, &head, 1);
 }
 
 /* ---- what both kinds of head share ---- */
@@ -183,28 +245,20 @@ static bool keeps_alive(const struct http_headers *t, unsigned minor)
            (minor > 0 || http_has_token(t, "connection", "keep-alive"));
 }
 
-/* Run http_parser over the head. */
-static dun_err run_parser(struct http_reader *r, const uint8_t *buf, enum http_parser_type type,
-                          struct head *h, http_parser *p)
+/* Run the parser over the head. */
+static dun_err run_parser(struct http_reader *r, const uint8_t *buf, bool response, struct head *h,
+                          http_parser *p)
 {
-    static const http_parser_settings settings = {.on_url = on_url,
-                                                  .on_header_field = on_field,
-                                                  .on_header_value = on_value,
-                                                  .on_headers_complete = on_complete};
     h->headers->count = 0;
-    http_parser_init(p, type);
-    p->data = h;
-    size_t len = r->head_len - r->start;
-    size_t n = http_parser_execute(p, &settings, (const char *)buf + r->start, len);
+    int err = parse_head(p, response, h, dun_slice(buf + r->start, r->head_len - r->start));
     if (h->overflow) {
         return refuse(r, DUN_E_TOO_BIG, HTTP_STATUS_REQUEST_HEADER_FIELDS_TOO_LARGE);
     }
-    enum http_errno err = HTTP_PARSER_ERRNO(p);
     if (err == HPE_INVALID_METHOD) return refuse(r, DUN_E_MALFORMED, HTTP_STATUS_NOT_IMPLEMENTED);
     if (err == HPE_INVALID_VERSION) {
         return refuse(r, DUN_E_MALFORMED, HTTP_STATUS_HTTP_VERSION_NOT_SUPPORTED);
     }
-    if (err != HPE_OK || n != len || !h->complete || !headers_clean(h->headers)) return bad(r);
+    if (err != HPE_OK || !h->complete || !headers_clean(h->headers)) return bad(r);
     if (p->http_major != 1 || p->http_minor > 1) {
         return refuse(r, DUN_E_MALFORMED, HTTP_STATUS_HTTP_VERSION_NOT_SUPPORTED);
     }
@@ -289,7 +343,7 @@ static dun_err parse_request(struct http_reader *r, const uint8_t *buf, struct h
     const uint8_t *space = memchr(line, ' ', r->head_len - r->start);
     if (space == NULL) return bad(r);
     out->method = dun_slice(line, (size_t)(space - line));
-    dun_err e = run_parser(r, buf, HTTP_REQUEST, &h, &p);
+    dun_err e = run_parser(r, buf, false, &h, &p);
     if (e != DUN_OK) return e;
     if (p.method == HTTP_CONNECT) return refuse(r, DUN_E_MALFORMED, HTTP_STATUS_METHOD_NOT_ALLOWED);
     out->target = h.url;
@@ -381,9 +435,13 @@ dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len
     DUN_ASSERT(r->head_len == 0);
     dun_err e = find_head(r, buf, len, true);
     if (e != DUN_OK) return e;
-    e = run_parser(r, buf, HTTP_RESPONSE, &h, &p);
+    e = run_parser(r, buf, true, &h, &p);
     if (e != DUN_OK) return e;
     if (!content_length(&out->headers, &out->content_length)) return bad(r);
+    /* llhttp overlooks an empty Transfer-Encoding. */
+    if (header_count(&out->headers, "transfer-encoding") > 0 &&
+        header_count(&out->headers, "content-length") > 0)
+        return bad(r);
     out->status = (int)p.status_code;
     if (out->status < 100 || out->status > 599) return bad(r);
     out->body_kind = body_kind(out, head_request);

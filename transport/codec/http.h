@@ -1,7 +1,7 @@
 /* transport/codec/http.h: HTTP/1.1 heads and bodies (RFC 9110, RFC 9112).
- * Why our own face on Debian's http_parser: no callbacks reach the caller, and
+ * Why our own face on llhttp or http_parser: no callbacks reach the caller, and
  * what lets two parsers disagree about where a request ends (smuggling) is
- * refused before http_parser sees it: bare CR or LF, NUL, folded lines, spaces
+ * refused before the library sees it: bare CR or LF, NUL, folded lines, spaces
  * before the colon, two Content-Length, Transfer-Encoding beside a length or with
  * anything but "chunked".
  * All slices point into the caller's contiguous buffer and live as long as it
@@ -138,7 +138,7 @@ void http_write_request(struct dun_buf *b, const char *method, struct dun_slice 
 bool http_lines_have(struct dun_slice lines, struct dun_slice name);
 /* Append the Date line for @wall_s, seconds since 1970. */
 void http_write_date(struct dun_buf *b, uint64_t wall_s);
-/* Reason phrase; "Unknown" for a status without one. */
+/* Reason phrase; "Unknown" for a status that Dunlin does not send. */
 const char *http_reason(int status);
 
 /* ---- responses, for the client library ---- */

@@ -1,18 +1,33 @@
 /* transport/codec/http_write.c: writing heads, and reading response bodies.
- * Apart from http.c as none of it needs http_parser's state. */
+ * Apart from http.c as none of it needs the parser's state. */
 #include "base/assert.h"
 #include "transport/codec/http.h"
 
-#include <http_parser.h>
 #include <strings.h>
 
 const char *http_reason(int status)
 {
     switch (status) {
-#define X(num, name, text) \
-    case num: return #text;
-        HTTP_STATUS_MAP(X)
-#undef X
+    case 200: return "OK";
+    case 204: return "No Content";
+    case 400: return "Bad Request";
+    case 401: return "Unauthorized";
+    case 403: return "Forbidden";
+    case 404: return "Not Found";
+    case 405: return "Method Not Allowed";
+    case 408: return "Request Timeout";
+    case 409: return "Conflict";
+    case 413: return "Payload Too Large";
+    case 416: return "Range Not Satisfiable";
+    case 417: return "Expectation Failed";
+    case 426: return "Upgrade Required";
+    case 429: return "Too Many Requests";
+    case 431: return "Request Header Fields Too Large";
+    case 500: return "Internal Server Error";
+    case 501: return "Not Implemented";
+    case 503: return "Service Unavailable";
+    case 504: return "Gateway Timeout";
+    case 505: return "HTTP Version Not Supported";
     default: return "Unknown";
     }
 }
