@@ -48,8 +48,10 @@ kafka_get() (
         mv "$home/part" "$home/libs"
     fi
     [[ -d $home/formatted ]] || kafka_rehearse "$1" || kafka_failed 69 "$1" "Kafka $1 does not run here: $why" 1
+    strict=()
+    [[ $(javac -version 2>&1) != *'javac 17'* ]] || strict=(-Werror) # a newer javac than Debian 12's may warn about more
     [[ $home/tool/KafkaTool.class -nt tests/kafka/KafkaTool.java ]] ||
-        javac -Xlint:all -Werror -cp "$home/libs/*" -d "$home/tool" tests/kafka/KafkaTool.java >&2 ||
+        javac -Xlint:all "${strict[@]}" -cp "$home/libs/*" -d "$home/tool" tests/kafka/KafkaTool.java >&2 ||
         kafka_die 69 "tests/kafka/KafkaTool.java does not compile; javac says why above."
 )
 

@@ -4,9 +4,21 @@
 # a fraction of a second and needs neither root nor network.
 # shellcheck shell=bash disable=SC2034
 
+packages_lib=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
+
+packages_have_apt() {
+    command -v apt-get >/dev/null && command -v dpkg-query >/dev/null
+}
+
+# Debian has llhttp from release 13 on. A machine that is already set up with http-parser needs nothing new.
+packages_http=libhttp-parser-dev
+if grep -sqx ID=debian /etc/os-release && ! grep -qx 'VERSION_ID="1[0-2]"' /etc/os-release; then
+    [[ -e /usr/include/http_parser.h ]] || packages_http=libllhttp-dev
+fi
+
 packages_build=(
     build-essential cmake ninja-build pkg-config git ca-certificates ccache
-    libuv1-dev libnng-dev libmsgpack-dev libsodium-dev libhttp-parser-dev
+    libuv1-dev libnng-dev libmsgpack-dev libsodium-dev "$packages_http"
     libyaml-dev libssl-dev zlib1g-dev libxxhash-dev librdkafka-dev
 )
 
@@ -38,6 +50,7 @@ packages_first=(
     curl dnsmasq-base faketime haproxy procps
     "${packages_kafka[@]}"
 )
+packages_have_apt || packages_first+=(prometheus) # with apt, packages_prometheus gets it
 
 # For the second tier. gcc brings its own sanitizer runtimes; clang's are for fuzzing and a second opinion.
 packages_test=(
@@ -105,9 +118,10 @@ packages_here() {
 # packages_ensure PACKAGE...: installs the missing ones or exits with the reason.
 packages_ensure() {
     local -a missing as_root=()
-    if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-        packages_die "This script installs its packages with apt-get, which this system lacks." \
-            "Use Debian 12 or 13, or install by hand the equivalents of: $*"
+    if ! packages_have_apt; then
+        . "$packages_lib/probe.sh"
+        probe_packages "$@" || exit 1
+        return 0
     fi
     mapfile -t missing < <(packages_missing "$@")
     [[ ${#missing[@]} -eq 0 ]] && return 0
