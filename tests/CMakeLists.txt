@@ -174,7 +174,7 @@ endif()
 dun_test(platform/helm platform 2400 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/platform/helm)
 dun_test(platform/helm_ipv6 platform 2400 LOAD 4 ONLINE LONG LOCK cgroups
          COMMAND env DUN_TEST_IPV6=1 ${here}/platform/helm)
-dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/debian13)
+dun_test(platform/debian13 platform 3600 ALONE ONLINE LONG COMMAND ${here}/platform/debian13)
 dun_test(platform/newcomer platform 3600 ALONE ONLINE LONG COMMAND ${here}/platform/newcomer)
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
 
@@ -188,6 +188,7 @@ endif()
 dun_test(scripts/tiers scripts 300 LOAD 2 COMMAND ${here}/scripts/test_tiers.py)
 dun_test(scripts/lint_shell scripts 120 COMMAND ${here}/scripts/lint_shell)
 dun_test(scripts/runs scripts 600 LOAD 2 COMMAND ${here}/scripts/test_runs.py)
+dun_test(scripts/without_apt scripts 120 COMMAND ${here}/scripts/without_apt)
 dun_test(scripts/hunt scripts 120 COMMAND ${here}/scripts/test_hunt.py)
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)
 

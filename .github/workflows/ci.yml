@@ -1,5 +1,5 @@
 # Runs the gate. On a tag such as v1.2.3 it also builds the files of scripts/release for amd64 and arm64, and
-# publishes them as a GitHub release. This workflow has never run: only tests/release/workflow checks it.
+# publishes them as a GitHub release. It has never run on GitHub: tests/release/workflow and job check it.
 name: ci
 
 on:
