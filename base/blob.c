@@ -6,10 +6,10 @@
 #include "base/blob_pack.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 enum {
-    PAGE = 4096,
-    LARGE = 2 * PAGE,
+    LARGE = 8 << 10,      /* such a blob covers a whole page of the smallest size */
     SPARE_MAX = 16 << 20, /* memory of large blobs that is kept for the next ones */
 };
 
@@ -36,9 +36,11 @@ static void large_freed(struct dun_blob *b)
 {
     size_t now = atomic_fetch_sub(&used, b->len) - b->len;
     if (atomic_load(&backed) <= now + SPARE_MAX) return;
+    uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    uintptr_t from = ((uintptr_t)b->data + page - 1) & ~(page - 1);
+    uintptr_t to = ((uintptr_t)b->data + b->len) & ~(page - 1);
+    if (from >= to) return;
     atomic_fetch_sub(&backed, b->len);
-    uintptr_t from = ((uintptr_t)b->data + PAGE - 1) & ~(uintptr_t)(PAGE - 1);
-    uintptr_t to = ((uintptr_t)b->data + b->len) & ~(uintptr_t)(PAGE - 1);
     (void)madvise((void *)from, to - from, MADV_DONTNEED); /* may fail, which does no harm */
 }
 

@@ -38,6 +38,7 @@ function(dun_unit_tests dir)
 endfunction()
 
 dun_unit_tests(base dun_base)
+target_link_options(unit_base_test_page_size PRIVATE -Wl,--wrap=sysconf,--wrap=madvise)
 dun_unit_tests(store dun_store)
 dun_unit_tests(store/journal dun_store)
 dun_unit_tests(store/pattern dun_store)
