@@ -11,9 +11,11 @@
 #include "transport/codec/ws.h"
 #include "transport/tls/tls_client.h"
 
+#include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 
 static const uint8_t MASK[4] = {0, 0, 0, 0}; /* no proxy is in between */
 
@@ -509,8 +511,11 @@ static int connect_from(struct crowd_conn *c)
         char ip[32];
         (void)snprintf(ip, sizeof ip, "127.0.0.%u", w->source);
         (void)uv_ip4_addr(ip, 0, &from);
-        int rc = uv_tcp_bind(&c->tcp, (const struct sockaddr *)&from, 0);
-        if (rc != 0) return rc;
+        /* The port is left to connect(), so the socket can be bound again if there is none. */
+        int fd = -1, on = 1;
+        (void)uv_fileno((uv_handle_t *)&c->tcp, &fd);
+        (void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+        if (bind(fd, (const struct sockaddr *)&from, sizeof from) != 0) return -errno;
     }
     return uv_tcp_connect(&c->connect, &c->tcp, &address_of(c)->any, on_connect);
 }
@@ -542,8 +547,7 @@ static void start_one(struct crowd_conn *c)
         (void)uv_send_buffer_size((uv_handle_t *)&c->tcp, &size);
     }
     rc = connect_from(c);
-    if ((rc == UV_EADDRNOTAVAIL || rc == UV_EADDRINUSE) && is_loopback(address_of(c)) &&
-        w->source < 250) {
+    while (rc == UV_EADDRNOTAVAIL && is_loopback(address_of(c)) && w->source < 250) {
         w->source = w->source < 2 ? 2 : w->source + 1;
         rc = connect_from(c);
     }
@@ -649,6 +653,14 @@ bool crowd_init(struct crowd *w, uv_loop_t *loop, const struct crowd_options *o)
     w->conns = dun_calloc(o->count, sizeof *w->conns);
     for (uint32_t i = 0; i < o->count; i++)
         w->conns[i].crowd = w;
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur <= o->count) {
+        (void)snprintf(w->error, sizeof w->error,
+                       "%u connections need more open files than the %llu that this process may "
+                       "have; raise the hard limit (ulimit -Hn)",
+                       o->count, (unsigned long long)files.rlim_cur);
+        return false;
+    }
     if (o->servers != NULL) return resolve(w, o->servers);
     w->server_count = w->servers[0].addr_count = 1;
     (void)uv_ip4_addr("127.0.0.1", o->raw_port, &w->servers[0].addrs[0].v4);

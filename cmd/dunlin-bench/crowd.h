@@ -13,7 +13,7 @@
 #include "transport/client/client.h"
 
 enum {
-    CROWD_MAX = 19000,         /* a process may open 20,000 files here */
+    CROWD_MAX = 4000000,       /* the host's limit on open files usually comes first */
     CROWD_EPOCH_MAX = 24,      /* text of an epoch with its NUL */
     CROWD_CODES_MAX = 16,      /* different codes counted */
     CROWD_OUT_MAX = 16 * 1024, /* unsent; above it a client publishes no more */

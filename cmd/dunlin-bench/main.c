@@ -3,6 +3,17 @@
 
 #include "base/assert.h"
 
+#include <sys/resource.h>
+
+/* Each connection takes a file, and most shells start with a soft limit of 1,024. */
+static void raise_file_limit(void)
+{
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+    files.rlim_cur = files.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &files);
+}
+
 int main(int argc, char **argv)
 {
     static const struct args_command benches[] = {
@@ -20,5 +31,6 @@ int main(int argc, char **argv)
         .command_count = DUN_COUNT(benches),
         .more = "They measure a running cluster, for example one of `dunlin dev`.\n",
     };
+    raise_file_limit();
     return args_main(&program, argc, argv);
 }

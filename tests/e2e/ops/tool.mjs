@@ -558,3 +558,13 @@ story('benches have their keys in JSON', async () => {
   assert.equal(recover.behind, 0);
   assert.ok(recover.publish_gap_ms >= 0 && recover.resumed_ms.p99 >= recover.resumed_ms.p50);
 });
+
+story('only the hard limit on open files bounds the connections of dunlin-bench', async () => {
+  const { peers: [peer] } = await startCluster({ peers: 1 });
+  const bench = (count) => {
+    const words = ['connections', '--server', peer.url, '--pid', peer.process.pid, '--connections', count];
+    return within('dunlin-bench ends', 60_000, run('prlimit', ['--nofile=64:500', dunlinBench, ...words.map(String)]).exited);
+  };
+  assert.equal((await bench(200)).status, 0);
+  assert.match((await bench(100_000)).stderr, /100000 connections need more open files than the 500 .*ulimit -Hn/);
+});
