@@ -30,7 +30,7 @@ add_dependencies(first_tier false_disk)
 #   WITH program        a wrapper for the test
 #
 # Each test in protocol/ is also NAME_at_edge, in which all its peers are edges, and so are these:
-set(also_at_edge abuse current_reads limits namespaces reload reload_states)
+set(also_at_edge abuse busy_peer current_reads limits namespaces reload reload_states)
 list(APPEND also_at_edge mqtt_clients mqtt_connections mqtt_logins mqtt_malformed mqtt_messages mqtt_retained
                          mqtt_sessions mqtt_shares mqtt_transports)
 # These test what a peer does before it looks at a channel, or only the client's side. Its role plays no part.
@@ -144,6 +144,7 @@ dun_e2e_test(edge_crowd 900 LOAD 4 MEASURES)
 # Overload. These allow no view change and no disconnect.
 dun_e2e_test(overload_slow 300 ALONE LONG FULL asan tsan)
 dun_e2e_test(overload_crowd 400 ALONE LONG FULL asan tsan)
+dun_e2e_test(busy_peer 200 LOAD 3)
 dun_e2e_test(cpu_limit 600 ALONE LONG)
 dun_e2e_test(overload_reconnect 300 ALONE FULL asan tsan)
 dun_e2e_test(overload_storm 300 ALONE FULL asan)

@@ -142,6 +142,8 @@ void hub_pace(struct hub *h)
     while ((p->turn = pace_next(h)) != NULL) {
         p->turn_left = PACE_TURN;
         pace_release(p->turn);
+        /* What waits for the turn may be a request that the protocol has already taken from its input. */
+        session_wake(p->turn);
         session_resume(p->turn);
     }
 }

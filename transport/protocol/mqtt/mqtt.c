@@ -248,7 +248,7 @@ static void timer(struct session *s)
     const struct hub *h = s->hub;
     uint64_t now_s = session_now_s(h), left_s = session_left_s(h, c->who.expires_s);
     /* A client that is not being read cannot be heard. */
-    if (c->waits || s->held) {
+    if (c->waits || s->held || pace_is_paused(s)) {
         if (c->state == MQTT_CONNECTED) c->heard_ms = h->now_ms;
         session_wake(s);
     }
