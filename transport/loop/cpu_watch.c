@@ -20,10 +20,15 @@ void cpu_watch_enrol(struct cpu_watch *w, uint32_t thread)
     atomic_store(&w->ids[thread], gettid());
 }
 
+void cpu_watch_yield(struct cpu_watch *w, uint32_t thread)
+{
+    atomic_store(&w->yielding_ids[thread], gettid());
+}
+
 static struct cpu_times read_times(int id)
 {
     char path[64];
-    struct cpu_times t = {0};
+    struct cpu_times t = {.id = id};
     (void)snprintf(path, sizeof path, "/proc/self/task/%d/schedstat", id);
     FILE *f = fopen(path, "re");
     if (f == NULL) return t;
@@ -36,8 +41,10 @@ bool cpu_watch_look(struct cpu_watch *w, uint32_t count, uint64_t now_ms)
 {
     struct cpu_times times[CPU_WATCH_THREADS];
     if (now_ms - w->looked_ms < LOOK_MS) return false;
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         times[i] = read_times(atomic_load(&w->ids[i]));
+        times[i].yields = times[i].id == atomic_load(&w->yielding_ids[i]);
+    }
     return cpu_watch_judge(w, times, count, now_ms);
 }
 
@@ -60,7 +67,11 @@ bool cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_
     for (uint32_t i = 0; i < count; i++) {
         struct cpu_times last = w->last[i];
         w->last[i] = times[i];
-        if (last.ran_ns == 0 || times[i].ran_ns == 0) continue;
+        if (last.ran_ns == 0 || times[i].ran_ns == 0) {
+            waits |= w->waits[i];
+            continue;
+        }
+        if (last.id != times[i].id) last = (struct cpu_times){0};
         uint64_t waited_ns = times[i].waited_ns - last.waited_ns;
         uint64_t awake_ns = times[i].ran_ns - last.ran_ns + waited_ns;
         /* Linux counts a wait only when it ends, which takes seconds for a worker that yields. */
@@ -68,7 +79,7 @@ bool cpu_watch_judge(struct cpu_watch *w, const struct cpu_times *times, uint32_
             w->waits[i] = waited_ns > ms * 10000 * WAITING_PERCENT &&
                           waited_ns > WAITING_RATIO * (awake_ns - waited_ns);
         waits |= w->waits[i];
-        starves |= waited_ns > ms * 10000 * STARVING_PERCENT;
+        starves |= !times[i].yields && waited_ns > ms * 10000 * STARVING_PERCENT;
         if (awake_ns <= most_ns) continue;
         most_ns = awake_ns;
         w->is_short = true;

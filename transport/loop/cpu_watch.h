@@ -17,13 +17,15 @@ enum { CPU_WATCH_CORE, CPU_WATCH_FIRST_WORKER, CPU_WATCH_THREADS = 1 + LOOP_WORK
 /* Since the thread began. */
 struct cpu_times {
     uint64_t ran_ns, waited_ns;
+    int id;      /* a worker changes its thread when a yield ends */
+    bool yields; /* its priority is low, so it would wait long beside any busy program */
 };
 
 /* Zero-initialise to start. All but the atomic fields belongs to the core. */
 struct cpu_watch {
-    atomic_int ids[CPU_WATCH_THREADS];
-    atomic_bool
-        starves; /* a thread did little but wait for a processor between the last two looks */
+    atomic_int ids[CPU_WATCH_THREADS], yielding_ids[CPU_WATCH_THREADS];
+    /* A thread of normal priority did little but wait for a processor between the last two looks. */
+    atomic_bool starves;
     atomic_bool crowded;           /* a worker has had a crowd of clients */
     bool waits[CPU_WATCH_THREADS]; /* the thread waited far longer than it ran */
     struct cpu_times last[CPU_WATCH_THREADS];
@@ -36,6 +38,8 @@ struct cpu_watch {
 
 /* Each thread calls this once, for itself. */
 void cpu_watch_enrol(struct cpu_watch *w, uint32_t thread);
+/* A thread calls this before it lowers its priority. */
+void cpu_watch_yield(struct cpu_watch *w, uint32_t thread);
 /* Reads the times of @count threads, unless it has just done so. Returns true if it finds a shortage. */
 bool cpu_watch_look(struct cpu_watch *w, uint32_t count, uint64_t now_ms);
 /* The part of a look that does no I/O. Times of zero are unknown. */

@@ -11,20 +11,18 @@
 #include "transport/loop/worker.h"
 
 #include "base/clock.h"
-#include "base/thread.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/tickets.h"
 #include "transport/loop/worker_ops.h"
+#include "transport/loop/worker_thread.h"
 #include "transport/net/accept.h"
 #include "transport/presence/presence.h"
 #include "transport/protocol/admin/console.h"
 #include "transport/protocol/admin/status.h"
 #include "transport/protocol/admin/stop_poll.h"
 #include "transport/protocol/api/api_drain.h"
-
-#include <sys/resource.h>
 
 enum {
     WORKER_ITEMS_MAX = 1 << 16,
@@ -34,7 +32,6 @@ enum {
     GUESTS_SHARE = 16, /* 1/16 of the connections is for guests, WORKER_GUESTS_MIN at least */
     TICK_MS = 1000,
     CROWD_CLIENTS = 8000,
-    CROWD_NICE = 10,
     DRAIN_STEP_MS = 50, /* clients are spread over DRAIN_STEPS of these */
     DRAIN_STEPS = 20,
     DRAIN_GRACE_MS = DRAIN_STEPS * DRAIN_STEP_MS, /* a stopping peer takes requests for so long */
@@ -48,7 +45,7 @@ struct worker {
     struct loop *l;
     uint32_t index;
     uv_loop_t uv;
-    uv_thread_t thread;
+    struct worker_thread thread;
     struct inbox inbox;
     uv_prepare_t prepare;
     uv_idle_t spin; /* active while there is more to do at once */
@@ -133,24 +130,10 @@ static void release_batches(struct worker *w)
     uv_timer_start(&w->batch, on_wake, (wait_us + 999) / 1000, 0);
 }
 
-/* With a crowd, one broadcast takes so long that heartbeats must go first. But the worker then also
- * yields to other programs, and cannot take that back, so it waits until the peer starves. */
-static void yield_to_core(struct worker *w)
-{
-    if (w->ops.yields || w->hub.clients.count < CROWD_CLIENTS || !atomic_load(&w->l->cpu.starves))
-        return;
-    w->ops.yields = true;
-    /* On Linux, this affects only the calling thread. */
-    if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + CROWD_NICE) != 0) return;
-    dun_log(w->l->config.log, DUN_LOG_INFO,
-            "worker_yields worker=%u why=\"the peer lacks processor time, so this worker has a "
-            "lower priority until the peer restarts\"",
-            w->index);
-}
-
 static void serve(struct worker *w)
 {
-    yield_to_core(w);
+    w->ops.yields =
+        worker_thread_yield(&w->thread, w->hub.clients.count >= CROWD_CLIENTS, w->hub.now_ms);
     inbox_attend(&w->inbox);
     take_inbox(w);
     if (w->stopping) return;
@@ -542,24 +525,18 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     return w;
 }
 
-static void run(void *arg)
-{
-    struct worker *w = arg;
-    (void)pthread_setname_np(pthread_self(), "dunlin-worker");
-    cpu_watch_enrol(&w->l->cpu, CPU_WATCH_FIRST_WORKER + w->index);
-    loop_run(&w->uv);
-}
-
 void worker_start(struct worker *w)
 {
     uv_prepare_start(&w->prepare, on_prepare);
     uv_timer_start(&w->tick, on_tick, TICK_MS, TICK_MS);
-    dun_thread_require(uv_thread_create(&w->thread, run, w), "a worker");
+    w->thread = (struct worker_thread){
+        .uv = &w->uv, .cpu = &w->l->cpu, .log = w->l->config.log, .index = w->index};
+    worker_thread_start(&w->thread);
 }
 
 void worker_join(struct worker *w)
 {
-    uv_thread_join(&w->thread);
+    worker_thread_join(&w->thread);
 }
 
 void worker_destroy(struct worker *w)

@@ -1,7 +1,7 @@
 // Three voters and two edges get a fifth of a core each, and a reconnect storm. Everything gets slower,
 // but no peer is called dead and no client is sent away.
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, rmdirSync } from 'node:fs';
+import { readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { throttle } from '../lib/cpu_limit.mjs';
 import { dunlinBench } from '../lib/env.mjs';
@@ -58,7 +58,7 @@ async function staysAlive(targets) {
 story('peers with a fifth of a core stay alive through a reconnect storm at the edges', () => staysAlive('edges'));
 story('and through one at the voters', () => staysAlive('peers'));
 
-story('a worker with a crowd yields to the other threads, but only once the peer starves', async () => {
+story('a worker with a crowd yields to the other threads, but only while the peer starves', async () => {
   const cluster = await startCluster({ peers: 1, config: CONFIG });
   const [peer] = cluster.peers;
   const tasks = `/proc/${peer.process.pid}/task`;
@@ -71,6 +71,15 @@ story('a worker with a crowd yields to the other threads, but only once the peer
   try {
     await until('a thread yields', 60_000, () => peer.log.some((line) => line.includes(' worker_yields ')));
     assert.deepEqual(yielding(), ['dunlin-worker\n']);
+    const [lowered] = readdirSync(tasks).filter((id) => getPriority(Number(id)) > getPriority());
+    writeFileSync(`${group}/../cgroup.procs`, `${peer.process.pid}`);
+    await until('the thread with the low priority ends', 60_000, () => !readdirSync(tasks).includes(lowered));
+    const published = await total([peer], 'dunlin_published_total');
+    await until('the crowd gets more messages', 60_000, async () => (await total([peer], 'dunlin_published_total')) > published + 200);
+    assert.deepEqual(yielding(), []);
+    assert.equal(crowd.status, undefined, crowd.stderr);
+    crowd.child.kill();
+    await cluster.stop();
   } finally {
     crowd.child.kill();
     await cluster.killAll();

@@ -76,11 +76,25 @@ static void a_worker_that_yields_is_short_while_it_gets_no_turn(void **state)
     assert_false(spend(&w, 1, CPU_WATCH_FIRST_WORKER, 10, 10));
 }
 
+static void only_the_successor_of_a_worker_that_yields_can_starve(void **state)
+{
+    (void)state;
+    struct cpu_watch w = {.last[CPU_WATCH_FIRST_WORKER].yields = true};
+    spend(&w, 5, CPU_WATCH_FIRST_WORKER, 100, 900);
+    assert_true(w.is_short && !w.starves);
+    const struct cpu_times times[2] = {[CPU_WATCH_FIRST_WORKER] = {.ran_ns = 1000, .id = 2}};
+    assert_false(cpu_watch_judge(&w, times, 2, w.looked_ms + 1000));
+    assert_false(w.starves);
+    spend(&w, 1, CPU_WATCH_FIRST_WORKER, 100, 900);
+    assert_true(w.starves);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(neither_much_work_nor_one_busy_neighbour_starves_a_peer),
         cmocka_unit_test(a_worker_that_yields_is_short_while_it_gets_no_turn),
+        cmocka_unit_test(only_the_successor_of_a_worker_that_yields_can_starve),
         cmocka_unit_test(bursts_are_no_finding),
         cmocka_unit_test(a_lasting_shortage_outlives_one_calm_second),
         cmocka_unit_test(times_that_could_not_be_read_are_no_shortage),
