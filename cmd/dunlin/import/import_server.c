@@ -339,11 +339,13 @@ static void import_api(struct import *im, bool internal_port)
     import_secret(im, key, "api.key");
     if (is_open && !stays_open)
         note_at(im, NOTE_FIX, open, "the API needs a key; send api.key in the header X-API-Key");
-    if (key != NULL || stays_open || (!is_open && !clients_open)) return;
-    make_api_key(im);
-    if (clients_open)
+    bool needs_key = key == NULL && !stays_open && (is_open || clients_open);
+    if (needs_key) make_api_key(im);
+    if (needs_key && clients_open)
         note_at(im, NOTE_DIFFERS, clients,
                 "without a key this opens the API too, so api.key is a random one");
+    /* Centrifugo promises no order in a parallel batch, and its backends expect the speed. */
+    if (!is_off) result_true(&im->result, "api.parallel_batches");
 }
 
 void import_server(struct import *im)

@@ -483,7 +483,7 @@ dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch, struct 
             return unreadable(why, "each command must be {\"METHOD\": {...}}");
     }
     /* Older releases ignored Centrifugo's `parallel`, so no value of it may fail the batch. */
-    *out = (struct api_batch){b.commands, b.pipeline || dun_slice_is(b.parallel, "true")};
+    *out = (struct api_batch){b.commands, b.pipeline, dun_slice_is(b.parallel, "true")};
     return DUN_OK;
 }
 

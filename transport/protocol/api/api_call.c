@@ -12,6 +12,7 @@ static void destroy(struct proto_http_call *http)
     struct api_call *call = DUN_CONTAINER(http, struct api_call, http);
     if (dun_list_linked(&call->forwarded.node)) dun_list_remove(&call->forwarded.node);
     dun_free(call->outcomes);
+    dun_buf_deinit(&call->channel);
     dun_buf_deinit(&call->replies);
     dun_buf_deinit(&call->removal.result);
     dun_free(call);

@@ -231,7 +231,7 @@ static void a_disconnect_names_clients_and_a_code(void **state)
     }
 }
 
-static void parallel_counts_as_pipeline_and_never_fails_a_batch(void **state)
+static void no_value_of_parallel_fails_a_batch(void **state)
 {
     (void)state;
     static const char *const values[] = {"true", "false", "null", "1", "\"true\"", "{}"};
@@ -241,7 +241,8 @@ static void parallel_counts_as_pipeline_and_never_fails_a_batch(void **state)
         struct api_refusal refusal;
         dun_buf_printf(&text, "{\"commands\":[],\"parallel\": %s }", values[i]);
         assert_int_equal(api_decode_batch(dun_buf_view(&text), &room, &batch, &refusal), DUN_OK);
-        assert_int_equal(batch.pipeline, i == 0);
+        assert_int_equal(batch.parallel, i == 0);
+        assert_false(batch.pipeline);
         dun_buf_deinit(&text);
         dun_buf_deinit(&room);
     }
@@ -250,7 +251,7 @@ static void parallel_counts_as_pipeline_and_never_fails_a_batch(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(parallel_counts_as_pipeline_and_never_fails_a_batch),
+        cmocka_unit_test(no_value_of_parallel_fails_a_batch),
         cmocka_unit_test(a_publish_decodes),
         cmocka_unit_test(refusals_say_whether_the_body_was_readable),
         cmocka_unit_test(sizes_are_held_to_their_limits),

@@ -242,6 +242,34 @@ static void many_broadcasts_end_in_the_order_of_their_arrival(void **state)
     fx_destroy(f);
 }
 
+static void a_parallel_batch_overlaps_only_one_channel_by_default(void **state)
+{
+    (void)state;
+    static const char body[] = "{\"parallel\":true,\"commands\":["
+                               "{\"publish\":{\"channel\":\"a\",\"data\":1}},"
+                               "{\"publish\":{\"channel\":\"a\",\"data\":2}},"
+                               "{\"publish\":{\"channel\":\"b\",\"data\":3}},"
+                               "{\"publish\":{\"channel\":\"a\",\"data\":4}}]}";
+    static const uint32_t submitted_before_reply[] = {2, 2, 3, 4};
+    for (int reorders = 0; reorders < 2; reorders++) {
+        char text[512];
+        struct fx *f = fx_create();
+        f->options.parallel_batches = reorders;
+        struct fx_client *c = fx_client(f);
+        int n = snprintf(text, sizeof text,
+                         "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
+                         strlen(body), body);
+        fx_feed(c, text, (size_t)n);
+        for (uint32_t i = 0; i < 4; i++) {
+            assert_int_equal(f->submit_count, reorders ? 4 : submitted_before_reply[i]);
+            reply(f, i, DUN_OK);
+        }
+        assert_int_equal(count(fx_http(c), "\"offset\":1"), 4);
+        fx_client_destroy(c);
+        fx_destroy(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +282,7 @@ int main(void)
         cmocka_unit_test(one_that_begins_answers_no_other),
         cmocka_unit_test(a_client_goes_on_while_broadcasts_never_end),
         cmocka_unit_test(a_pipelined_batch_takes_the_same_room),
+        cmocka_unit_test(a_parallel_batch_overlaps_only_one_channel_by_default),
         cmocka_unit_test(many_broadcasts_end_in_the_order_of_their_arrival),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
