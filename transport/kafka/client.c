@@ -178,7 +178,12 @@ static int on_stats(rd_kafka_t *rk, char *json, size_t len, void *opaque)
         return 0;
     c->stats_round++;
     while (json_next_member(&it, &m)) {
+        struct json_member name;
+        uint32_t up = s.brokers_up;
         add_broker(&s, m.value, &round_trips);
+        if (s.brokers_up > up && json_find(m.value, "nodename", &name) && name.type == JSON_STRING)
+            snprintf(c->last_up, sizeof c->last_up, "%.*s", (int)name.value.len - 2,
+                     (const char *)name.value.data + 1);
         if (c->stalled != NULL) report_stalled(c, m.value);
     }
     pthread_mutex_lock(&c->lock);

@@ -31,6 +31,7 @@ struct kafka_client {
     uint64_t refused_ms;   /* when a broker last refused us; only for the thread that polls */
     uint64_t down_ms;      /* since when no broker is up, unless that is reported; likewise */
     char lost[128];        /* why a broker was last lost; likewise */
+    char last_up[264];     /* host:port of a broker that was last seen up, or empty; likewise */
     atomic_bool disturbed; /* a broker was lost since this was last cleared */
     uint64_t silent_ms;    /* the first request without an answer; 0: the last one had one. Only
                             * for the thread that polls */

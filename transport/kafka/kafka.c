@@ -293,6 +293,11 @@ dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel
     return e;
 }
 
+uint64_t kafka_publish_room(const struct kafka *k)
+{
+    return producer_window_size(&k->options);
+}
+
 static void status_of_reader(struct kafka *k, struct kafka_status *out)
 {
     struct kafka_client_stats reading, asking, refill;

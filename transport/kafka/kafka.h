@@ -109,6 +109,9 @@ struct kafka_ops {
     /* History has been read, so channels have a place that had none, or an unsure one. */
     void (*filled)(void *ctx);
     void (*replied)(void *ctx, const struct kafka_reply *r);
+    /* The publish with @cookie waits for a stalled partition. This comes at most once, on any
+     * thread, and may even follow the reply. May be NULL. */
+    void (*stalled)(void *ctx, uint64_t cookie);
     /* The response to kafka_refill(), as log_page_of_feed() makes it. DUN_E_UNREADY means that Kafka
      * could not be read in time, so ask again. */
     void (*completed)(void *ctx, const struct log_page *page);
@@ -187,6 +190,8 @@ void kafka_cancel_refill(void *kafka, uint64_t cookie);
 dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel,
                       struct dun_slice key, struct dun_slice data, struct dun_slice tags,
                       const struct dun_slice *user) DUN_MUST_USE;
+/* Returns the bytes that publishes may take while they wait for Kafka. */
+uint64_t kafka_publish_room(const struct kafka *k);
 
 /* ---- status ---- */
 

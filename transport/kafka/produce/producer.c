@@ -4,11 +4,17 @@
  * another one and send new records there, while the old one settles what it has in flight. That is
  * a renewal. Records from before and after it may be written in another order.
  *
- * (1) A record on its way has a place in flights[]. Its answer frees the place, so nothing is
- *     answered twice; and a life ends only once its places are free.
+ * librdkafka gets no timeout, because after one it numbers the remaining records anew, and the broker
+ * then writes them again. We answer a record that is overdue, and librdkafka keeps trying. It can
+ * purge only all partitions at once, with the same effect, so a purge is a renewal too. There the
+ * new client gets its brokers only once the old one has settled, which keeps the order.
+ *
+ * (1) A record has a flight until librdkafka has reported it, or its life ends. Only the thread
+ *     frees the flight of an accepted publish.
  * (2) No lock is held when something is answered, so ops.replied() may do what it likes.
- * (3) A publish that waits for another one's record has a place too, in the list of that one. It is
- *     answered and freed with it. */
+ * (3) A publish that waits for another one's record has a flight too, in the list of that one. It is
+ *     answered with it.
+ * (4) librdkafka calls the partitioner under its own locks, so that must never take ours. */
 #include "transport/kafka/produce/producer.h"
 
 #include "base/alloc.h"
@@ -18,7 +24,9 @@
 #include "store/idempotency.h"
 #include "transport/codec/json.h"
 #include "transport/kafka/client.h"
+#include "transport/kafka/partitioner.h"
 #include "transport/kafka/produce/fault.h"
+#include "transport/kafka/produce/window.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -29,6 +37,7 @@ enum {
     POLL_UNREAD_MS = 1, /* while answers wait for the reader */
     SETTLE_MS = 500,    /* at the end, brokers may acknowledge for so long, */
     PURGE_MS = 200,     /* and then librdkafka may report what it gave up */
+    HANDOVER_MS = 1000, /* before a purge, healthy partitions may settle for so long */
     RENEW_MS = 1000,    /* first pause between two renewals; it doubles until a record is written */
     RENEW_MS_MAX = 10000,
     FAULT_LOG_MS = 10000,
@@ -39,12 +48,13 @@ enum {
 
 struct flight {
     uint64_t cookie;
-    uint32_t bytes;
-    uint32_t next; /* in the free list: index + 1 */
-    uint8_t life;
-    bool used;
-    bool waits;       /* for the record of another place */
-    uint32_t waiting; /* the first that waits for this one, or the next of them: index + 1 */
+    uint64_t begun_ms;
+    struct window_slot slot;
+    struct life *life;
+    struct dun_list_node in_list; /* of its life, or of the flight that it waits for */
+    struct dun_list waiting;      /* publishes that wait for this record */
+    enum kafka_partitioner partitioner;
+    atomic_int partition; /* librdkafka's choice, which may come later than the slot's */
     /* Of a record whose publish had an idempotency key. */
     bool has_id;
     struct store_key_id id;
@@ -56,17 +66,17 @@ struct flight {
 /* A record that Kafka has, and whose answer waits for the reader. */
 struct unread {
     struct dun_list_node node;
-    uint32_t flight;
+    struct flight *flight;
     int32_t partition;
     uint64_t seq, until_ms;
-    char topic[];
 };
 
 /* From one renewal to the next. */
 struct life {
     struct kafka_client client; /* rk NULL: closed. Only the thread opens and closes it. */
     struct producer *p;
-    uint32_t in_flight;
+    uint32_t in_flight;            /* publishes without an answer */
+    struct dun_list sent, overdue; /* flights that librdkafka has yet to report, oldest first */
     uint64_t until_ms; /* of an old one: then it is closed, with whatever is in flight */
 };
 
@@ -75,11 +85,11 @@ struct producer {
     const struct kafka_ops *ops;
     const struct dun_log *log;
     bool reads; /* some rule does. Then the reader tells of the connection. */
-    enum kafka_partitioner partitioner; /* the clients' default; other rules cost a little more */
     producer_epoch_fn *epoch;
     producer_position_fn *_Atomic position; /* may be set while it runs */
     void *epoch_ctx;
-    uint64_t bytes_max;
+    bool has_deadlines; /* false if the operator has given librdkafka a timeout */
+    uint64_t answer_ms, purge_ms;
     pthread_t thread;
     atomic_bool stop;
 
@@ -87,23 +97,60 @@ struct producer {
     uint64_t renew_ms, pause_ms; /* no renewal before; pause after the last one */
     struct trouble renewals;
     struct dun_list unread;
+    uint64_t stalls_ms;     /* when to look for stalled partitions next */
+    uint64_t next_purge_ms; /* a purge that has failed is not repeated before then */
+    bool purges;            /* the present life has no brokers until the old one is closed */
 
     pthread_mutex_t lock; /* guards all below */
     bool open;            /* takes records */
     struct life lives[LIVES];
     uint8_t now; /* the one for new records */
-    struct flight *flights;
-    uint32_t free, fresh;          /* index + 1 of a free place; places never used begin here */
+    struct kafka_window window;
     struct dun_map flying;         /* records with an id */
     struct store_idempotency done; /* the same, and Kafka has them */
     uint8_t hash_key[16];
-    uint64_t bytes, sent, failed, unknown;
+    uint64_t sent, failed, unknown;
     uint64_t period, written[2]; /* bytes that Kafka took in that period, and in the one before */
     struct dun_log_throttle fault_logs[FAULTS];
     uint64_t unlogged[FAULTS]; /* faults since the last line of each kind */
     char why[TROUBLE_TEXT_MAX];
     uint64_t why_ms;
 };
+
+/* ---- partitions ---- */
+
+/* This is set while a thread hands a record to librdkafka, and so holds the lock. */
+static _Thread_local struct kafka_window *locked_window;
+
+/* librdkafka's own partitioners spread these records at random. */
+static bool is_keyless(const struct flight *f, struct dun_slice key)
+{
+    return key.data == NULL || (key.len == 0 && f->partitioner == KAFKA_CRC32);
+}
+
+/* Call it under the lock, unless the record has a key. */
+static int32_t pick_partition(struct kafka_window *w, const struct flight *f, struct dun_slice key,
+                              int32_t count, const rd_kafka_topic_t *topic)
+{
+    if (count == 0) return RD_KAFKA_PARTITION_UA;
+    if (is_keyless(f, key)) return kafka_window_pick(w, f->slot.topic, count, topic, f->begun_ms);
+    return (int32_t)partitioner_pick(f->partitioner, key, (uint32_t)count);
+}
+
+/* librdkafka calls this when it takes a record, or later on its own thread if it lacks metadata. */
+static int32_t on_partition(const rd_kafka_topic_t *topic, const void *key_data, size_t key_len,
+                            int32_t count, void *topic_opaque, void *flight)
+{
+    struct flight *f = flight;
+    struct dun_slice key = {key_data, key_len};
+    int32_t partition =
+        locked_window == NULL && is_keyless(f, key)
+            ? rd_kafka_msg_partitioner_random(topic, NULL, 0, count, topic_opaque, f)
+            : pick_partition(locked_window, f, key, count, topic);
+    atomic_store(&f->slot.topic->partitions, count);
+    atomic_store(&f->partition, partition);
+    return partition;
+}
 
 /* ---- connection ---- */
 
@@ -118,7 +165,7 @@ static const struct {
      * largest record. */
     {"batch.size", "65536"},
     {"message.max.bytes", "1100000"}, /* the largest message, with its key and headers */
-    {"message.timeout.ms", "10000"},  /* PRODUCER_ANSWER_MS */
+    {"message.timeout.ms", "0"},
     /* Of one request. A broker that hangs is left for the next leader while there is time. */
     {"socket.timeout.ms", "5000"},
     {"socket.connection.setup.timeout.ms", "5000"},
@@ -129,11 +176,7 @@ static const struct {
     {"allow.auto.create.topics", "false"}, /* a typing error must not create one */
 };
 
-static const char *const partitioners[] = {[KAFKA_MURMUR2] = "murmur2_random",
-                                           [KAFKA_CRC32] = "consistent_random",
-                                           [KAFKA_FNV1A] = "fnv1a_random"};
-
-static rd_kafka_conf_t *configure(const struct producer *p, char *why, size_t size)
+static rd_kafka_conf_t *configure(struct producer *p, char *why, size_t size)
 {
     rd_kafka_conf_t *conf = conf_create(p->o, why, size);
     if (conf == NULL) return NULL;
@@ -141,24 +184,18 @@ static rd_kafka_conf_t *configure(const struct producer *p, char *why, size_t si
         if (conf_setting(p->o, defaults[i].name) == NULL)
             conf_set(conf, defaults[i].name, defaults[i].value);
     conf_set(conf, "enable.idempotence", "true"); /* implies acks=all */
-    conf_set(conf, "partitioner", partitioners[p->partitioner]);
-    conf_set_u64(conf, "queue.buffering.max.kbytes", p->bytes_max / 1024);
-    conf_default(conf, p->o, "queue.buffering.max.messages", PRODUCER_RECORDS_MAX);
+    conf_set_u64(conf, "queue.buffering.max.kbytes", p->window.size / 1024);
+    conf_default(conf, p->o, "queue.buffering.max.messages", WINDOW_RECORDS_MAX);
+    /* The window obeys this setting. In librdkafka, it would bypass our partitioner. */
+    pthread_mutex_lock(&p->lock);
+    p->window.sticky_ms = conf_get_u64(conf, "sticky.partitioning.linger.ms");
+    pthread_mutex_unlock(&p->lock);
+    conf_set(conf, "sticky.partitioning.linger.ms", "0");
+    rd_kafka_topic_conf_set_partitioner_cb(rd_kafka_conf_get_default_topic_conf(conf),
+                                           on_partition);
+    if (p->purges) conf_set(conf, "bootstrap.servers", NULL);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     return conf;
-}
-
-/* librdkafka keeps the settings with which a topic was first opened. */
-static rd_kafka_topic_t *open_topic(const struct producer *p, rd_kafka_t *rk, uint32_t rule,
-                                    const char *name)
-{
-    enum kafka_partitioner partitioner = p->o->rules[rule].partitioner;
-    if (partitioner == p->partitioner) return rd_kafka_topic_new(rk, name, NULL);
-    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(rk);
-    rd_kafka_conf_res_t e =
-        rd_kafka_topic_conf_set(conf, "partitioner", partitioners[partitioner], NULL, 0);
-    DUN_ASSERT(e == RD_KAFKA_CONF_OK);
-    return rd_kafka_topic_new(rk, name, conf);
 }
 
 static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
@@ -175,7 +212,7 @@ static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
     for (uint32_t k = 0; k < p->o->rule_count; k++) {
         const struct kafka_rule *r = &p->o->rules[k];
         if (!r->out || strncmp(r->topic, "re:", 3) == 0) continue;
-        rd_kafka_topic_t *topic = open_topic(p, l->client.rk, k, r->topic);
+        rd_kafka_topic_t *topic = rd_kafka_topic_new(l->client.rk, r->topic, NULL);
         if (topic != NULL) rd_kafka_topic_destroy(topic);
     }
     return true;
@@ -184,10 +221,12 @@ static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
 /* ---- faults ---- */
 
 /* After a fatal error, librdkafka refuses records for that reason alone. The user's lack of rights
- * is one that lasts, so it must be told. */
-static int cause(rd_kafka_t *rk, int code)
+ * is one that lasts, so it must be told. So must a quota that makes records late. */
+static int cause(struct kafka_client *c, int code)
 {
-    int fatal = rd_kafka_fatal_error(rk, NULL, 0);
+    if (fault_of(code) == FAULT_LATE && kafka_client_is_throttled(c))
+        return RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED;
+    int fatal = rd_kafka_fatal_error(c->rk, NULL, 0);
     return fault_of(code) == FAULT_NONE && fault_of(fatal) == FAULT_DENIED ? fatal : code;
 }
 
@@ -217,34 +256,22 @@ static void report(struct producer *p, int code, const char *topic)
 
 /* ---- records on their way ---- */
 
-static bool has_place(const struct producer *p)
+/* Call it under the lock. */
+static void add_flight(struct producer *p, struct flight *f, struct dun_list *list)
 {
-    return p->free != 0 || p->fresh < PRODUCER_RECORDS_MAX;
+    kafka_window_add(&p->window, &f->slot, f->begun_ms);
+    dun_list_append(list, &f->in_list);
+    f->life->in_flight++;
 }
 
-/* Under the lock. */
-static uint32_t take_place(struct producer *p, uint64_t cookie, uint32_t bytes, uint8_t life)
+/* Returns the first flight in @list if it began at least @age_ms ago, or else NULL. */
+static struct flight *oldest_flight(struct producer *p, const struct dun_list *list,
+                                    uint64_t age_ms)
 {
-    uint32_t i = p->free != 0 ? p->free - 1 : p->fresh++;
-    DUN_ASSERT(i < PRODUCER_RECORDS_MAX);
-    if (p->free != 0) p->free = p->flights[i].next;
-    DUN_ASSERT(!p->flights[i].used);
-    p->flights[i] = (struct flight){.cookie = cookie, .bytes = bytes, .life = life, .used = true};
-    p->lives[life].in_flight++;
-    p->bytes += bytes;
-    return i;
-}
-
-/* Under the lock. */
-static void free_place(struct producer *p, uint32_t i)
-{
-    struct flight *f = &p->flights[i];
-    DUN_ASSERT(f->used);
-    f->used = false;
-    f->next = p->free;
-    p->free = i + 1;
-    p->lives[f->life].in_flight--;
-    p->bytes -= f->bytes;
+    pthread_mutex_lock(&p->lock);
+    struct flight *f = DUN_ITEM(dun_list_first(list), struct flight, in_list);
+    pthread_mutex_unlock(&p->lock);
+    return f != NULL && f->begun_ms + age_ms <= dun_clock_mono_ms() ? f : NULL;
 }
 
 /* Under the lock. Adds @bytes that Kafka has taken, and returns those of the last two periods. */
@@ -263,8 +290,9 @@ static uint64_t count_written(struct producer *p, uint64_t bytes)
 /* Under the lock. Would one more record wait for longer than its client does? */
 static bool is_over_quota(struct producer *p)
 {
-    return p->bytes > PRODUCER_THROTTLED_BYTES_MIN &&
-           kafka_client_is_throttled(&p->lives[p->now].client) && p->bytes > count_written(p, 0);
+    uint64_t bytes = p->window.bytes - p->window.overdue_bytes;
+    return bytes > PRODUCER_THROTTLED_BYTES_MIN &&
+           kafka_client_is_throttled(&p->lives[p->now].client) && bytes > count_written(p, 0);
 }
 
 /* ---- repeated publishes; all under the lock ---- */
@@ -282,15 +310,7 @@ static bool has_id(const struct dun_map_node *node, const void *id)
     return memcmp(&f->id, id, sizeof f->id) == 0;
 }
 
-static void note_flight(struct producer *p, uint32_t i, const struct store_key_id *id)
-{
-    struct flight *f = &p->flights[i];
-    f->has_id = true;
-    f->id = *id;
-    dun_map_insert(&p->flying, &f->node, hash_of(p, id));
-}
-
-/* The record of @f has its answer. */
+/* librdkafka is done with the record of @f. */
 static void note_outcome(struct producer *p, struct flight *f, const struct kafka_reply *reply)
 {
     uint64_t now = dun_clock_mono_ms();
@@ -303,9 +323,9 @@ static void note_outcome(struct producer *p, struct flight *f, const struct kafk
 
 enum repeat { NO_REPEAT, WAITS, ANSWERED };
 
-static enum repeat find_repeat(struct producer *p, const struct store_key_id *id,
-                               struct kafka_reply *reply)
+static enum repeat find_repeat(struct producer *p, struct flight *f, struct kafka_reply *reply)
 {
+    const struct store_key_id *id = &f->id;
     const struct store_key *done =
         store_idempotency_find(&p->done, p->hash_key, id, dun_clock_mono_ms());
     if (done != NULL) {
@@ -315,34 +335,91 @@ static enum repeat find_repeat(struct producer *p, const struct store_key_id *id
         return ANSWERED;
     }
     struct dun_map_node *node = dun_map_find(&p->flying, hash_of(p, id), has_id, id);
-    if (node == NULL || !has_place(p)) return NO_REPEAT;
+    if (node == NULL) return NO_REPEAT;
     struct flight *first = DUN_CONTAINER(node, struct flight, node);
-    uint32_t i = take_place(p, reply->cookie, 0, first->life);
-    p->flights[i].waits = true;
-    p->flights[i].waiting = first->waiting;
-    first->waiting = i + 1;
+    f->life = first->life;
+    f->slot = (struct window_slot){
+        .topic = first->slot.topic, .partition = first->slot.partition, .bytes = RECORD_OVERHEAD};
+    if (first->slot.overdue ||
+        kafka_window_refusal(&p->window, &f->slot, f->begun_ms) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        reply->err = DUN_E_TIMEOUT; /* a refusal would claim that Kafka will not get the record */
+        p->unknown++;
+        return ANSWERED;
+    }
+    add_flight(p, f, &first->waiting);
     return WAITS;
 }
 
 /* ---- answers ---- */
 
-static void answer(struct producer *p, uint32_t i, struct kafka_reply reply)
+static void answer_one(struct producer *p, struct flight *f, struct kafka_reply reply)
 {
-    for (uint32_t next = i + 1; next != 0;) {
-        pthread_mutex_lock(&p->lock);
-        struct flight *f = &p->flights[next - 1];
-        uint32_t place = next - 1;
-        reply.cookie = f->cookie;
-        next = f->waiting;
-        if (f->has_id) note_outcome(p, f, &reply); /* from now on nobody begins to wait for it */
-        if (reply.err == DUN_OK) count_written(p, f->bytes);
-        free_place(p, place);
-        p->sent += reply.err == DUN_OK;
-        p->unknown += reply.err == DUN_E_TIMEOUT;
-        p->failed += reply.err != DUN_OK && reply.err != DUN_E_TIMEOUT;
-        pthread_mutex_unlock(&p->lock);
-        p->ops->replied(p->ops->ctx, &reply);
+    pthread_mutex_lock(&p->lock);
+    if (!f->slot.overdue) kafka_window_remove(&p->window, &f->slot);
+    f->life->in_flight--;
+    p->sent += reply.err == DUN_OK;
+    p->unknown += reply.err == DUN_E_TIMEOUT;
+    p->failed += reply.err != DUN_OK && reply.err != DUN_E_TIMEOUT;
+    pthread_mutex_unlock(&p->lock);
+    reply.cookie = f->cookie;
+    p->ops->replied(p->ops->ctx, &reply);
+}
+
+/* Answers @f and those that wait for it. No publish can join them any more. */
+static void answer(struct producer *p, struct flight *f, struct kafka_reply reply)
+{
+    answer_one(p, f, reply);
+    DUN_LIST_EACH_SAFE (repeat, &f->waiting, struct flight, in_list) {
+        dun_list_remove(&repeat->in_list);
+        answer_one(p, repeat, reply);
+        dun_free(repeat);
     }
+}
+
+static void end_flight(struct producer *p, struct flight *f, struct kafka_reply reply)
+{
+    pthread_mutex_lock(&p->lock);
+    if (f->has_id) note_outcome(p, f, &reply);
+    dun_list_remove(&f->in_list);
+    kafka_window_remove(&p->window, &f->slot);
+    pthread_mutex_unlock(&p->lock);
+    if (!f->slot.overdue) answer(p, f, reply);
+    dun_free(f);
+}
+
+static void answer_overdue(struct producer *p, struct life *l)
+{
+    for (struct flight *f; (f = oldest_flight(p, &l->sent, p->answer_ms)) != NULL;) {
+        pthread_mutex_lock(&p->lock);
+        kafka_window_remove(&p->window, &f->slot);
+        f->slot.partition = atomic_load(&f->partition);
+        kafka_window_add(&p->window, &f->slot, f->begun_ms);
+        kafka_window_set_overdue(&p->window, &f->slot);
+        dun_list_remove(&f->in_list);
+        dun_list_append(&l->overdue, &f->in_list);
+        pthread_mutex_unlock(&p->lock);
+        report(p, cause(&l->client, RD_KAFKA_RESP_ERR__MSG_TIMED_OUT), f->slot.topic->name);
+        answer(p, f, (struct kafka_reply){.err = DUN_E_TIMEOUT});
+    }
+}
+
+/* A broker's quota is no stall, and must go on slowing the publishers. */
+static bool reports_stalls(struct producer *p)
+{
+    return p->ops->stalled != NULL && !kafka_client_is_throttled(&p->lives[p->now].client);
+}
+
+static void report_stalls(struct producer *p)
+{
+    struct dun_list stalled = {0};
+    uint64_t now = dun_clock_mono_ms();
+    if (now < p->stalls_ms || !reports_stalls(p)) return;
+    p->stalls_ms = now + POLL_MS;
+    pthread_mutex_lock(&p->lock);
+    kafka_window_take_stalled(&p->window, now, &stalled);
+    pthread_mutex_unlock(&p->lock);
+    for (struct dun_list_node *node; (node = dun_list_pop(&stalled)) != NULL;)
+        p->ops->stalled(p->ops->ctx, DUN_CONTAINER(node, struct flight, slot.node)->cookie);
 }
 
 void producer_repeated(struct producer *p, struct dun_slice channel, struct dun_slice key,
@@ -355,21 +432,26 @@ void producer_repeated(struct producer *p, struct dun_slice channel, struct dun_
     pthread_mutex_unlock(&p->lock);
 }
 
-/* false: the answer to the record need not wait. */
-static bool await_reader(struct producer *p, uint32_t i, const rd_kafka_message_t *m)
+static void note_acknowledged(struct producer *p, struct flight *f)
 {
-    const char *topic = rd_kafka_topic_name(m->rkt);
+    if (p->pause_ms != 0) trouble_clear(&p->renewals, "kafka_producer_works");
+    p->renew_ms = p->pause_ms = 0;
     pthread_mutex_lock(&p->lock);
-    bool waits = p->flights[i].read_back;
+    count_written(p, f->slot.bytes);
+    kafka_window_acknowledge(&p->window, &f->slot, dun_clock_mono_ms());
+    dun_list_remove(&f->in_list);
     pthread_mutex_unlock(&p->lock);
-    if (!waits) return false;
-    size_t size = strlen(topic) + 1;
-    struct unread *u = dun_calloc(1, sizeof *u + size);
-    u->flight = i;
+}
+
+/* false: the answer to the record need not wait. */
+static bool await_reader(struct producer *p, struct flight *f, const rd_kafka_message_t *m)
+{
+    if (!f->read_back) return false;
+    struct unread *u = dun_calloc(1, sizeof *u);
+    u->flight = f;
     u->partition = m->partition;
     u->seq = (uint64_t)m->offset + 1;
     u->until_ms = dun_clock_mono_ms() + PRODUCER_READ_MS;
-    memcpy(u->topic, topic, size);
     dun_list_append(&p->unread, &u->node);
     return true;
 }
@@ -378,14 +460,15 @@ static bool await_reader(struct producer *p, uint32_t i, const rd_kafka_message_
 static void answer_read(struct producer *p, uint64_t by_ms)
 {
     DUN_LIST_EACH_SAFE (u, &p->unread, struct unread, node) {
-        bool read = p->position(p->epoch_ctx, u->topic, u->partition) >= u->seq;
+        const char *topic = u->flight->slot.topic->name;
+        bool read = p->position(p->epoch_ctx, topic, u->partition) >= u->seq;
         if (!read && u->until_ms > by_ms) continue;
         pthread_mutex_lock(&p->lock);
-        uint64_t seq = p->flights[u->flight].first_seq;
+        uint64_t seq = u->flight->first_seq;
         pthread_mutex_unlock(&p->lock);
         if (seq == 0 && read) seq = u->seq;
-        uint64_t epoch = seq == 0 ? 0 : p->epoch(p->epoch_ctx, u->topic, u->partition);
-        answer(p, u->flight, (struct kafka_reply){.err = DUN_OK, .seq = seq, .epoch = epoch});
+        uint64_t epoch = seq == 0 ? 0 : p->epoch(p->epoch_ctx, topic, u->partition);
+        end_flight(p, u->flight, (struct kafka_reply){.err = DUN_OK, .seq = seq, .epoch = epoch});
         dun_list_remove(&u->node);
         dun_free(u);
     }
@@ -393,14 +476,13 @@ static void answer_read(struct producer *p, uint64_t by_ms)
 
 static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
+    (void)rk;
     struct producer *p = DUN_CONTAINER(opaque, struct life, client)->p;
     struct kafka_reply reply = {.err = DUN_OK};
     const char *topic = rd_kafka_topic_name(m->rkt);
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         bool sure = rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED;
-        int code = cause(rk, m->err);
-        if (fault_of(code) == FAULT_LATE && kafka_client_is_throttled(opaque))
-            code = RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED;
+        int code = cause(opaque, m->err);
         reply.err = sure ? fault_err(fault_of(code)) : DUN_E_TIMEOUT;
         report(p, code, topic);
     } else if (m->offset < 0) {
@@ -410,13 +492,12 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaqu
         reply.err = DUN_E_TIMEOUT;
         report(p, RD_KAFKA_RESP_ERR__NO_OFFSET, topic);
     } else {
-        if (p->pause_ms != 0) trouble_clear(&p->renewals, "kafka_producer_works");
-        p->renew_ms = p->pause_ms = 0;
-        if (await_reader(p, (uint32_t)(uintptr_t)m->_private, m)) return;
+        note_acknowledged(p, m->_private);
+        if (await_reader(p, m->_private, m)) return;
         reply.seq = (uint64_t)m->offset + 1;
         if (p->epoch != NULL) reply.epoch = p->epoch(p->epoch_ctx, topic, m->partition);
     }
-    answer(p, (uint32_t)(uintptr_t)m->_private, reply);
+    end_flight(p, m->_private, reply);
 }
 
 /* ---- publish ---- */
@@ -451,52 +532,68 @@ static rd_kafka_headers_t *headers_of(const struct producer *p, const struct pro
     return h;
 }
 
-/* Under the lock. @headers are librdkafka's only if it takes the record.
- * @id  NULL: the publish has no idempotency key */
-static int send_record(struct producer *p, uint64_t cookie, const struct producer_record *r,
-                       const struct store_key_id *id, rd_kafka_headers_t *headers)
+/* Under the lock. @f and @headers remain the caller's if the record is refused. */
+static int send_record(struct producer *p, struct flight *f, const struct producer_record *r,
+                       rd_kafka_headers_t *headers)
 {
-    rd_kafka_t *rk = p->lives[p->now].client.rk;
     size_t bytes = RECORD_OVERHEAD + r->key.len + r->value.len + r->publisher.len + r->tags.len;
     if (r->user != NULL) bytes += r->user->len;
     if (!p->open) return RD_KAFKA_RESP_ERR__DESTROY;
-    if (p->bytes + bytes > p->bytes_max || !has_place(p)) return RD_KAFKA_RESP_ERR__QUEUE_FULL;
+    f->life = &p->lives[p->now];
+    f->slot.bytes = (uint32_t)bytes;
+    f->slot.topic = kafka_window_topic(&p->window, r->topic);
+    int32_t count = atomic_load(&f->slot.topic->partitions);
+    f->slot.partition = r->has_partition ? (int32_t)r->partition
+                                         : pick_partition(&p->window, f, r->key, count, NULL);
+    atomic_init(&f->partition, f->slot.partition);
+    struct kafka_client *client = &f->life->client;
+    rd_kafka_resp_err_t code = kafka_window_refusal(&p->window, &f->slot, f->begun_ms);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return cause(client, code);
     if (is_over_quota(p)) return RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED;
-    rd_kafka_topic_t *topic = open_topic(p, rk, r->rule, r->topic);
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(client->rk, r->topic, NULL);
     if (topic == NULL) return rd_kafka_last_error();
-    uint32_t i = take_place(p, cookie, (uint32_t)bytes, p->now);
-    rd_kafka_resp_err_t code = rd_kafka_producev(
-        rk, RD_KAFKA_V_RKT(topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+    locked_window = &p->window;
+    code = rd_kafka_producev(
+        client->rk, RD_KAFKA_V_RKT(topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_PARTITION(r->has_partition ? (int32_t)r->partition : RD_KAFKA_PARTITION_UA),
         RD_KAFKA_V_KEY(r->key.data, r->key.len),
         RD_KAFKA_V_VALUE((void *)(uintptr_t)r->value.data, r->value.len),
-        RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_OPAQUE((void *)(uintptr_t)i), RD_KAFKA_V_END);
+        RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_OPAQUE(f), RD_KAFKA_V_END);
+    locked_window = NULL;
     rd_kafka_topic_destroy(topic);
-    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        if (id != NULL) note_flight(p, i, id);
-        p->flights[i].read_back = id != NULL && p->o->rules[r->rule].in && p->position != NULL;
-        return code;
-    }
-    free_place(p, i);
-    return cause(rk, code);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return cause(client, code);
+    f->slot.partition = atomic_load(&f->partition);
+    add_flight(p, f, &f->life->sent);
+    if (f->has_id) dun_map_insert(&p->flying, &f->node, hash_of(p, &f->id));
+    return code;
 }
 
 dun_err producer_publish(struct producer *p, uint64_t cookie, const struct producer_record *r)
 {
     DUN_ASSERT(r->rule < p->o->rule_count);
-    bool has_key = r->publisher.len > 0;
-    struct store_key_id id;
-    if (has_key) id = store_key_id(r->channel, r->publisher);
+    struct flight *f = dun_malloc(sizeof *f);
+    *f = (struct flight){.cookie = cookie,
+                         .partitioner = p->o->rules[r->rule].partitioner,
+                         .has_id = r->publisher.len > 0};
+    if (f->has_id) f->id = store_key_id(r->channel, r->publisher);
+    f->read_back = f->has_id && p->o->rules[r->rule].in && p->position != NULL;
     rd_kafka_headers_t *headers = headers_of(p, r);
     struct kafka_reply reply = {.cookie = cookie, .err = DUN_OK};
     enum repeat repeat = NO_REPEAT;
     int code = RD_KAFKA_RESP_ERR_NO_ERROR;
 
     pthread_mutex_lock(&p->lock);
-    if (has_key && p->open) repeat = find_repeat(p, &id, &reply);
-    if (repeat == NO_REPEAT) code = send_record(p, cookie, r, has_key ? &id : NULL, headers);
+    f->begun_ms = dun_clock_mono_ms();
+    if (f->has_id && p->open) repeat = find_repeat(p, f, &reply);
+    if (repeat == NO_REPEAT) code = send_record(p, f, r, headers);
+    p->failed += code != RD_KAFKA_RESP_ERR_NO_ERROR;
+    bool flies = f->slot.in != NULL;
+    bool stalled = flies && reports_stalls(p) &&
+                   kafka_window_take_if_stalled(&p->window, &f->slot, f->begun_ms);
     pthread_mutex_unlock(&p->lock);
 
+    if (!flies) dun_free(f);
+    if (stalled) p->ops->stalled(p->ops->ctx, cookie);
     if (repeat == ANSWERED) p->ops->replied(p->ops->ctx, &reply);
     if (repeat == NO_REPEAT && code == RD_KAFKA_RESP_ERR_NO_ERROR) return DUN_OK;
     rd_kafka_headers_destroy(headers);
@@ -515,33 +612,30 @@ static uint32_t in_flight(struct producer *p, uint8_t life)
     return n;
 }
 
-/* The first place from *i on with a record of @life. */
-static bool next_flight(struct producer *p, uint8_t life, uint32_t *i)
-{
-    pthread_mutex_lock(&p->lock);
-    while (*i < p->fresh &&
-           !(p->flights[*i].used && !p->flights[*i].waits && p->flights[*i].life == life))
-        ++*i;
-    bool found = *i < p->fresh;
-    pthread_mutex_unlock(&p->lock);
-    return found;
-}
-
 /* Answers what librdkafka has not reported; it may have been written. Its reports must not be read
  * any more. */
 static void give_up(struct producer *p, uint8_t life)
 {
     answer_read(p, UINT64_MAX);
-    for (uint32_t i = 0; next_flight(p, life, &i);)
-        answer(p, i, (struct kafka_reply){.err = DUN_E_TIMEOUT});
+    struct life *l = &p->lives[life];
+    dun_list_splice(&l->sent, &l->overdue); /* no other thread adds to this life any more */
+    for (struct flight *f; (f = oldest_flight(p, &l->sent, 0)) != NULL;)
+        end_flight(p, f, (struct kafka_reply){.err = DUN_E_TIMEOUT});
     DUN_ASSERT(in_flight(p, life) == 0);
 }
 
 static void close_life(struct producer *p, uint8_t life)
 {
     if (p->lives[life].client.rk == NULL) return;
+    struct kafka_client *old = &p->lives[life].client;
+    if (p->purges && !atomic_load(&p->stop)) {
+        /* The configuration may name only the broker that has failed. */
+        rd_kafka_brokers_add(p->lives[p->now].client.rk, old->last_up);
+        rd_kafka_brokers_add(p->lives[p->now].client.rk, p->o->brokers);
+        p->purges = false;
+    }
+    kafka_client_destroy(old); /* until then, its partitioner may use the flights */
     give_up(p, life);
-    kafka_client_destroy(&p->lives[life].client);
 }
 
 /* Closes the old life when it has settled everything, or should have. */
@@ -551,14 +645,46 @@ static void retire(struct producer *p)
     if (in_flight(p, old) == 0 || dun_clock_mono_ms() >= p->lives[old].until_ms) close_life(p, old);
 }
 
+/* Sends new records to another client, and gives the present one @settle_ms. */
+static void begin_life(struct producer *p, bool purges, uint64_t settle_ms)
+{
+    char why[TROUBLE_TEXT_MAX];
+    uint8_t old = p->now, new = 1 - p->now;
+    close_life(p, new); /* a still older one */
+    p->purges = purges;
+    if (!open_life(p, new, why, sizeof why)) {
+        p->purges = false;
+        trouble_set(&p->renewals, dun_clock_mono_ms(), "kafka_producer_failed", why,
+                    "correct this setting");
+        return;
+    }
+    p->lives[old].until_ms = dun_clock_mono_ms() + settle_ms;
+    pthread_mutex_lock(&p->lock);
+    p->now = new;
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void purge_overdue(struct producer *p)
+{
+    const struct flight *f = oldest_flight(p, &p->lives[p->now].overdue, p->purge_ms);
+    uint64_t now = dun_clock_mono_ms();
+    if (f == NULL || now < p->next_purge_ms) return;
+    p->next_purge_ms = now + RENEW_MS_MAX;
+    dun_log(
+        p->log, DUN_LOG_WARN,
+        "kafka_publishes_purged topic=%s why=\"Kafka has not acknowledged a record for %llu s, so "
+        "the publishes that got error 1000 are no longer retried\" remedy=\"%s\"",
+        f->slot.topic->name, (unsigned long long)p->purge_ms / 1000, fault_remedy(FAULT_LATE));
+    begin_life(p, true, HANDOVER_MS);
+}
+
 /* Begins another life if the present one has failed for good. */
 static void renew(struct producer *p)
 {
     char why[TROUBLE_TEXT_MAX];
     uint64_t now = dun_clock_mono_ms();
-    uint8_t old = p->now, new = 1 - p->now;
     if (now < p->renew_ms) return;
-    int code = rd_kafka_fatal_error(p->lives[old].client.rk, why, sizeof why);
+    int code = rd_kafka_fatal_error(p->lives[p->now].client.rk, why, sizeof why);
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return;
     p->pause_ms = p->pause_ms == 0 ? RENEW_MS : 2 * p->pause_ms;
     if (p->pause_ms > RENEW_MS_MAX) p->pause_ms = RENEW_MS_MAX;
@@ -567,15 +693,7 @@ static void renew(struct producer *p)
                 fault_of(code) == FAULT_DENIED
                     ? fault_remedy(FAULT_DENIED)
                     : "none is needed; if brokers cause it often, use librdkafka 2.3 or later");
-    close_life(p, new); /* a still older one */
-    if (!open_life(p, new, why, sizeof why)) {
-        trouble_set(&p->renewals, now, "kafka_producer_failed", why, "correct this setting");
-        return;
-    }
-    p->lives[old].until_ms = now + PRODUCER_ANSWER_MS;
-    pthread_mutex_lock(&p->lock);
-    p->now = new;
-    pthread_mutex_unlock(&p->lock);
+    begin_life(p, false, PRODUCER_ANSWER_MS);
 }
 
 static void read_reports(struct producer *p)
@@ -600,10 +718,15 @@ static void *run(void *arg)
     struct producer *p = arg;
     while (!atomic_load(&p->stop)) {
         read_reports(p);
+        report_stalls(p);
+        for (uint8_t i = 0; i < LIVES && p->has_deadlines; i++)
+            answer_overdue(p, &p->lives[i]);
         retire(p);
         renew(p);
+        purge_overdue(p);
     }
     settle(p, SETTLE_MS);
+    /* This also takes the records that have no partition yet, so the partitioner is done. */
     for (uint8_t i = 0; i < LIVES; i++)
         if (p->lives[i].client.rk != NULL)
             rd_kafka_purge(p->lives[i].client.rk, RD_KAFKA_PURGE_F_QUEUE |
@@ -617,6 +740,12 @@ static void *run(void *arg)
 
 /* ---- create, start, stop ---- */
 
+uint64_t producer_window_size(const struct kafka_options *o)
+{
+    uint64_t share = o->max_memory / PRODUCER_SHARE;
+    return share > PRODUCER_BYTES_MIN ? share : PRODUCER_BYTES_MIN;
+}
+
 struct producer *producer_create(const struct kafka_options *o, const struct kafka_ops *ops,
                                  const struct dun_log *log, char *why, size_t why_size)
 {
@@ -624,20 +753,25 @@ struct producer *producer_create(const struct kafka_options *o, const struct kaf
     p->o = o;
     p->ops = ops;
     p->log = log;
-    for (uint32_t i = 0; i < o->rule_count; i++) {
+    for (uint32_t i = 0; i < o->rule_count; i++)
         p->reads |= o->rules[i].in;
-        if (o->rules[i].out) p->partitioner = o->rules[i].partitioner;
-    }
-    p->bytes_max = o->max_memory / PRODUCER_SHARE;
-    if (p->bytes_max < PRODUCER_BYTES_MIN) p->bytes_max = PRODUCER_BYTES_MIN;
+    p->window.size = producer_window_size(o);
+    dun_prng_seed(&p->window.prng, randombytes_random());
+    p->has_deadlines = conf_setting(o, "message.timeout.ms") == NULL;
+    producer_set_deadlines(p, PRODUCER_ANSWER_MS, PRODUCER_PURGE_MS);
     int no = pthread_mutex_init(&p->lock, NULL);
     DUN_ASSERT(no == 0);
     trouble_init(&p->renewals, log);
     randombytes_buf(p->hash_key, sizeof p->hash_key);
-    p->flights = dun_calloc(PRODUCER_RECORDS_MAX, sizeof *p->flights);
     if (open_life(p, 0, why, why_size)) return p;
     producer_destroy(p);
     return NULL;
+}
+
+void producer_set_deadlines(struct producer *p, uint64_t answer_ms, uint64_t purge_ms)
+{
+    p->answer_ms = answer_ms;
+    p->purge_ms = purge_ms;
 }
 
 void producer_set_epochs(struct producer *p, producer_epoch_fn *epoch, void *ctx)
@@ -681,7 +815,7 @@ void producer_destroy(struct producer *p)
     pthread_mutex_destroy(&p->lock);
     dun_map_deinit(&p->flying);
     store_idempotency_deinit(&p->done);
-    dun_free(p->flights);
+    kafka_window_deinit(&p->window);
     dun_free(p);
 }
 
@@ -705,7 +839,7 @@ void producer_status(struct producer *p, struct kafka_status *out)
     pthread_mutex_lock(&p->lock);
     if (!p->reads) status_of_client(&p->lives[p->now].client, out);
     out->out_queue = p->lives[0].in_flight + p->lives[1].in_flight;
-    out->out_bytes = p->bytes;
+    out->out_bytes = p->window.bytes;
     out->out_sent = p->sent;
     out->out_failed = p->failed;
     out->out_unknown = p->unknown;

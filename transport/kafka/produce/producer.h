@@ -4,19 +4,20 @@
  * (1) Each record that producer_publish() accepts gets exactly one answer, by ops.replied(), at the
  *     latest when the producer stops.
  * (2) DUN_OK: the topic has the record, once, and all replicas in sync have it. DUN_E_TIMEOUT: it
- *     may have it, now or a little later. Any other error: it does not have it, nor will it.
+ *     may have it, now or until the purge. Any other error: it does not have it, nor will it.
  * (3) Records of one key are written in the order in which they were accepted. The exception are
  *     those around a renewal, see producer.c.
- * (4) Records on their way take at most PRODUCER_RECORDS_MAX places and the producer's share of
- *     max_memory. Under a broker's quota, they are no more than Kafka has lately taken in a few
- *     seconds, as others would only wait until their outcome is unknown. Beyond that,
- *     DUN_E_OVERLOADED.
+ * (4) Records on their way fit in the producer's share of max_memory (window.h). Under a broker's
+ *     quota, they are no more than Kafka has lately taken in a few seconds, as others would only
+ *     wait until their outcome is unknown. Beyond that, DUN_E_OVERLOADED.
  * (5) A publish with the idempotency key of an earlier one gets the answer of that one, and makes
  * no other record, unless that one failed. So clients that are less patient than Kafka is slow add
  *     no load, and get their answer in the end. A peer knows only what was published here.
  * (6) Where the topic is read too, a repeat from elsewhere makes a record that nobody receives. So
  *     the answer to a publish with a key waits until the reader has seen its record, and names the
- *     first record with that key. After PRODUCER_READ_MS it names none. */
+ *     first record with that key. After PRODUCER_READ_MS it names none.
+ * (7) After PRODUCER_ANSWER_MS a record is overdue. It gets DUN_E_TIMEOUT, and so do its repeats,
+ *     until Kafka acknowledges it or it is purged. An operator's message.timeout.ms replaces this. */
 #ifndef DUN_TRANSPORT_KAFKA_PRODUCER_H
 #define DUN_TRANSPORT_KAFKA_PRODUCER_H
 
@@ -24,14 +25,14 @@
 #include "transport/kafka/kafka.h"
 
 enum {
-    PRODUCER_RECORDS_MAX = DUN_PENDING_MAX,  /* as many as publishes into the cluster */
     PRODUCER_SHARE = 4,                      /* of max_memory: one fourth */
     PRODUCER_BYTES_MIN = 1 << 20,            /* but at least this much */
     PRODUCER_KEYS_MAX = 1 << 16,             /* of finished publishes that are remembered: 5 MB */
     PRODUCER_THROTTLED_BYTES_MIN = 64 << 10, /* may be on their way under any quota */
     PRODUCER_READ_MS = 2000,
-    PRODUCER_ANSWER_MS = 10000 /* a record without an acknowledgement is given up. When a leader
-                                * dies, Kafka may need 8 s for the next one. */
+    PRODUCER_ANSWER_MS = 10000, /* When a leader dies, Kafka may need 8 s for the next one. */
+    /* A record must not arrive after the readers have forgotten its retry at another peer. */
+    PRODUCER_PURGE_MS = DUN_IDEMPOTENCY_TTL_MS - 60000
 };
 
 /* Header with the idempotency key of a publish. */
@@ -62,10 +63,15 @@ typedef uint64_t producer_epoch_fn(void *ctx, const char *topic, int32_t partiti
 /* The seq up to which the reader has read a partition. Likewise. */
 typedef uint64_t producer_position_fn(void *ctx, const char *topic, int32_t partition);
 
+/* Returns the bytes that records on their way may take. */
+uint64_t producer_window_size(const struct kafka_options *o);
+
 /* Connects in the background, whether there is a broker or not. @o, @ops and @log are borrowed
  * until producer_destroy(). NULL: @why says which setting is wrong. */
 struct producer *producer_create(const struct kafka_options *o, const struct kafka_ops *ops,
                                  const struct dun_log *log, char *why, size_t why_size);
+/* Lets a test replace PRODUCER_ANSWER_MS and PRODUCER_PURGE_MS, before producer_start(). */
+void producer_set_deadlines(struct producer *p, uint64_t answer_ms, uint64_t purge_ms);
 /* Without it, answers have no epoch. Before producer_start(). */
 void producer_set_epochs(struct producer *p, producer_epoch_fn *epoch, void *ctx);
 /* Switches (6) on; @position gets the ctx of producer_set_epochs(). Before producer_start(). */

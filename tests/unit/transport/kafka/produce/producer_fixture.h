@@ -30,6 +30,7 @@ struct replies {
     uint32_t answers[REPLIES_MAX]; /* per cookie */
     bool accepted[REPLIES_MAX];
     uint32_t count; /* of all answers */
+    _Atomic uint32_t stalled;
 };
 
 struct fixture {
@@ -37,6 +38,7 @@ struct fixture {
     struct kafka_ops ops;
     struct kafka_options o;
     producer_epoch_fn *epoch;
+    uint64_t answer_ms, purge_ms; /* 0: the usual deadlines */
     struct producer *p;
     uint32_t next, accepted; /* cookies, and records among them that get an answer */
     char brokers[256];
@@ -54,6 +56,12 @@ static inline void fixture_replied(void *ctx, const struct kafka_reply *reply)
     pthread_mutex_unlock(&r->lock);
 }
 
+static inline void fixture_stalled(void *ctx, uint64_t cookie)
+{
+    (void)cookie;
+    ((struct replies *)ctx)->stalled++;
+}
+
 /* Set the options in f->o, then fixture_start(). */
 static inline struct fixture *fixture_create(const char *brokers, const char *topic)
 {
@@ -61,7 +69,8 @@ static inline struct fixture *fixture_create(const char *brokers, const char *to
     assert_non_null(f);
     pthread_mutex_init(&f->r.lock, NULL);
     pthread_cond_init(&f->r.changed, NULL);
-    f->ops = (struct kafka_ops){.ctx = &f->r, .replied = fixture_replied};
+    f->ops =
+        (struct kafka_ops){.ctx = &f->r, .replied = fixture_replied, .stalled = fixture_stalled};
     snprintf(f->brokers, sizeof f->brokers, "%s", brokers);
     f->o.brokers = f->brokers;
     f->o.max_memory = 256 << 20;
@@ -77,6 +86,7 @@ static inline void fixture_start(struct fixture *f)
     f->p = producer_create(&f->o, &f->ops, &dun_log_stderr, why, sizeof why);
     if (f->p == NULL) fail_msg("%s", why);
     producer_set_epochs(f->p, f->epoch, NULL);
+    if (f->answer_ms != 0) producer_set_deadlines(f->p, f->answer_ms, f->purge_ms);
     producer_start(f->p);
 }
 
@@ -137,7 +147,7 @@ static inline void fixture_stop(struct fixture *f)
     producer_status(f->p, &s);
     assert_int_equal(s.out_queue, 0);
     assert_int_equal(s.out_bytes, 0);
-    assert_int_equal(s.out_sent + s.out_failed + s.out_unknown, f->r.count);
+    assert_int_equal(s.out_sent + s.out_failed + s.out_unknown, f->next);
     producer_destroy(f->p);
     for (uint32_t i = 0; i < f->next; i++)
         if (f->r.answers[i] != f->r.accepted[i])

@@ -2,6 +2,7 @@
  * librdkafka's mock cluster injects them. tests/kafka has a real one. */
 #include "producer_fixture.h"
 #include "tests/unit/transport/kafka/clients.h"
+#include "transport/kafka/partitioner.h"
 
 #include <librdkafka/rdkafka_mock.h>
 #include <unistd.h>
@@ -13,7 +14,8 @@ struct mock {
     rd_kafka_mock_cluster_t *cluster;
 };
 
-static struct mock mock_create(void)
+/* Each broker leads one partition of the topic. */
+static struct mock mock_with_brokers(int count)
 {
     char why[256];
     struct mock m;
@@ -21,10 +23,17 @@ static struct mock mock_create(void)
     rd_kafka_conf_set(conf, "client.id", "mock", why, sizeof why);
     m.rk = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof why);
     assert_non_null(m.rk);
-    m.cluster = rd_kafka_mock_cluster_new(m.rk, 1);
+    m.cluster = rd_kafka_mock_cluster_new(m.rk, count);
     assert_non_null(m.cluster);
-    assert_int_equal(rd_kafka_mock_topic_create(m.cluster, "t", 1, 1), 0);
+    assert_int_equal(rd_kafka_mock_topic_create(m.cluster, "t", count, 1), 0);
+    for (int i = 0; i < count; i++)
+        rd_kafka_mock_partition_set_leader(m.cluster, "t", i, i + 1);
     return m;
+}
+
+static struct mock mock_create(void)
+{
+    return mock_with_brokers(1);
 }
 
 static void mock_destroy(struct mock *m)
@@ -227,6 +236,129 @@ static void what_was_never_sent_is_not_unknown(void **state)
     mock_destroy(&m);
 }
 
+static uint64_t bytes_held(struct fixture *f)
+{
+    static struct kafka_status s;
+    producer_status(f->p, &s);
+    return s.out_bytes;
+}
+
+#define WAIT_UNTIL(condition)                                                               \
+    for (uint64_t end_ms = dun_clock_mono_ms() + WAIT_S * 1000; !(condition); usleep(5000)) \
+    assert_true(dun_clock_mono_ms() < end_ms)
+
+static void an_overdue_record_is_written_once_when_the_broker_comes(void **state)
+{
+    (void)state;
+    struct mock m = mock_create();
+    struct fixture *f = fixture_of(&m);
+    f->answer_ms = 100;
+    f->purge_ms = PRODUCER_PURGE_MS;
+    rd_kafka_mock_broker_set_down(m.cluster, 1);
+    fixture_start(f);
+    assert_int_equal(clients_setting(CLIENTS_NEWEST, "message.timeout.ms"), 0);
+    for (uint32_t i = 0; i < 3; i++) { /* one repeat waits, and one finds the record overdue */
+        assert_int_equal(send_once(f, "a", "one"), DUN_OK);
+        if (i > 0) fixture_wait(f, i + 1);
+    }
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(f->r.of[i].err, DUN_E_TIMEOUT);
+    assert_int_equal(fixture_send(f, "k", "1"), DUN_E_OVERLOADED);
+    rd_kafka_mock_broker_set_up(m.cluster, 1);
+    WAIT_UNTIL(send_once(f, "a", "one") == DUN_OK && f->r.of[f->next - 1].err == DUN_OK);
+    assert_int_equal(f->r.of[f->next - 1].seq, 1);
+    assert_int_equal(fixture_send(f, "k", "1"), DUN_OK);
+    fixture_end(f);
+    mock_destroy(&m);
+}
+
+/* The deadlines are short, so on a busy machine the healthy partition may miss them too. */
+static void a_purge_drops_overdue_records_and_keeps_the_order_of_others(void **state)
+{
+    (void)state;
+    char lost[] = "a", healthy[] = "a";
+    while (partitioner_pick(KAFKA_MURMUR2, dun_slice_str(lost), 2) != 0)
+        lost[0]++;
+    while (partitioner_pick(KAFKA_MURMUR2, dun_slice_str(healthy), 2) != 1)
+        healthy[0]++;
+    struct mock m = mock_with_brokers(2);
+    struct fixture *f = fixture_of(&m);
+    f->brokers[strcspn(f->brokers, ",")] = '\0'; /* it names only the broker that will fail */
+    f->answer_ms = 2500;
+    f->purge_ms = 3500;
+    fixture_start(f);
+    WAIT_UNTIL(fixture_ask(f, healthy, "1").err == DUN_OK);
+    rd_kafka_mock_broker_set_down(m.cluster, 1);
+    uint32_t made = clients_made();
+    assert_int_equal(fixture_ask(f, lost, "1").err, DUN_E_TIMEOUT);
+    uint32_t first = f->next;
+    WAIT_UNTIL((fixture_send(f, healthy, "1"), clients_made() > made && clients_count() == 1));
+    assert_true(f->r.accepted[first]);
+    fixture_wait(f, f->accepted);
+    WAIT_UNTIL(fixture_ask(f, healthy, "1").err == DUN_OK);
+    uint64_t seq = 0;
+    for (uint32_t i = first; i < f->next; i++) {
+        if (f->r.of[i].seq == 0) continue;
+        assert_true(f->r.of[i].seq > seq);
+        seq = f->r.of[i].seq;
+    }
+    assert_int_equal(bytes_held(f), 0);
+    assert_int_equal(fixture_send(f, lost, "1"), DUN_OK);
+    fixture_end(f);
+    mock_destroy(&m);
+}
+
+static void an_operators_timeout_replaces_the_deadlines_but_stalls_are_reported(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_create("127.0.0.1:1", "t");
+    set_option(f, "delivery.timeout.ms", "600000");
+    f->answer_ms = f->purge_ms = 1;
+    fixture_start(f);
+    assert_int_equal(fixture_send(f, "k", "1"), DUN_OK);
+    WAIT_UNTIL(f->r.stalled == 1);
+    assert_int_equal(fixture_send(f, "k", "1"), DUN_OK);
+    assert_int_equal(f->r.stalled, 2);
+    assert_int_equal(fixture_answers(f), 0);
+    fixture_end(f);
+}
+
+static void the_end_frees_overdue_records(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_create("127.0.0.1:1", "t");
+    f->answer_ms = 1;
+    f->purge_ms = PRODUCER_PURGE_MS;
+    fixture_start(f);
+    assert_int_equal(fixture_ask(f, "k", "1").err, DUN_E_TIMEOUT);
+    assert_int_not_equal(bytes_held(f), 0);
+    fixture_end(f);
+}
+
+static void records_without_a_key_avoid_a_partition_without_a_leader(void **state)
+{
+    (void)state;
+    struct mock m = mock_with_brokers(3);
+    struct fixture *f = fixture_of(&m);
+    set_option(f, "sticky.partitioning.linger.ms", "0");
+    f->epoch = epoch_of_partition;
+    rd_kafka_mock_partition_set_leader(m.cluster, "t", 1, -1);
+    fixture_start(f);
+    assert_int_equal(fixture_publish(f, (struct producer_record){.has_partition = true}), DUN_OK);
+    fixture_wait(f, 1);
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(send_once(f, "a", ""), DUN_OK);
+    fixture_wait(f, f->accepted);
+    uint32_t in_last = 0;
+    for (uint32_t i = 0; i < f->next; i++) {
+        assert_int_equal(f->r.of[i].err, DUN_OK);
+        in_last += f->r.of[i].epoch == 77 + 2;
+    }
+    assert_in_range(in_last, 1, 99);
+    fixture_end(f);
+    mock_destroy(&m);
+}
+
 static void the_end_answers_all(void **state)
 {
     (void)state;
@@ -255,7 +387,8 @@ static void memory_is_bounded(void **state)
     while (fixture_publish(f, (struct producer_record){.value = dun_slice(big, sizeof big)}) ==
            DUN_OK)
         n++;
-    assert_in_range(n, (2 << 20) / sizeof big - 2, (2 << 20) / sizeof big);
+    size_t share = (2 << 20) / sizeof big * 3 / 4; /* the rest is for other partitions */
+    assert_in_range(n, share - 2, share);
     struct kafka_status s = {0};
     producer_status(f->p, &s);
     assert_int_equal(s.out_queue, n);
@@ -314,6 +447,11 @@ int main(void)
         cmocka_unit_test(after_a_fatal_error_another_client_goes_on),
         cmocka_unit_test(a_refused_first_record_is_not_acknowledged_by_the_second),
         cmocka_unit_test(what_was_never_sent_is_not_unknown),
+        cmocka_unit_test(an_overdue_record_is_written_once_when_the_broker_comes),
+        cmocka_unit_test(a_purge_drops_overdue_records_and_keeps_the_order_of_others),
+        cmocka_unit_test(an_operators_timeout_replaces_the_deadlines_but_stalls_are_reported),
+        cmocka_unit_test(the_end_frees_overdue_records),
+        cmocka_unit_test(records_without_a_key_avoid_a_partition_without_a_leader),
         cmocka_unit_test(the_end_answers_all),
         cmocka_unit_test(memory_is_bounded),
         cmocka_unit_test(under_a_quota_what_would_time_out_is_refused_at_once),
