@@ -31,6 +31,11 @@ static void replied(void *loop, const struct kafka_reply *r)
                            .cookie = r->cookie, .err = r->err, .seq = r->seq, .epoch = r->epoch});
 }
 
+static void stalled(void *loop, uint64_t cookie)
+{
+    loop_replied(loop, (struct node_reply){.cookie = cookie, .err = DUN_E_MORE});
+}
+
 /* ---- what the workers ask of Kafka ---- */
 
 static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
@@ -107,6 +112,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                             .resync = loop_feed_changed,
                             .filled = loop_feed_changed,
                             .replied = replied,
+                            .stalled = stalled,
                             .completed = loop_completed,
                             .generation = loop_generation,
                             .raise = loop_generation_raise};
@@ -126,6 +132,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .open = kafka_open,
                                   .close = kafka_close,
                                   .publish = publish,
+                                  .publish_room = kafka_publish_room(f->kafka),
                                   .begin_reading = c->kafka.read ? NULL : kafka_begin_reading,
                                   .reading = reading,
                                   .name = "kafka",

@@ -209,7 +209,7 @@ bool hub_dismiss(struct hub *h, uint32_t max)
 static bool delays_stop(const struct session *s)
 {
     if (s->proto->client) return session_awaits_reply(s);
-    return s->pending_count > 0 || !s->hub->mode.closing || !s->proto->idle(s);
+    return s->extra->pending != 0 || !s->hub->mode.closing || !s->proto->idle(s);
 }
 
 bool hub_drain(struct hub *h, uint32_t max)

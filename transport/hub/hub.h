@@ -254,6 +254,7 @@ struct hub_bulk {
 struct hub_pending {
     struct pending *slots;
     uint32_t cap, free, count;
+    uint32_t feed_count;                 /* publishes to feeds; in `count`, but in nothing below */
     uint64_t bulk_bytes;                 /* bytes of the broadcasts' publishes in flight, */
     uint32_t bulk_pending;               /* the number of these, also in `count`, */
     uint32_t bulk_count[DUN_GROUPS_MAX]; /* and the number in each group */
@@ -263,9 +264,11 @@ struct hub_pending {
 
 /* See publish/broadcast.h. */
 struct hub_broadcasts {
-    struct dun_list queue; /* not yet published to all channels, oldest first */
-    struct dun_list turns; /* the same, the next one first */
-    bool oldest_is_next;
+    struct broadcast_line {
+        struct dun_list queue; /* not yet published to all channels, oldest first */
+        struct dun_list turns; /* the same, the next one first */
+        bool oldest_is_next;
+    } usual, feed; /* a broadcast moves to `feed` when it first has to wait for one */
     size_t bytes;
 };
 
@@ -421,6 +424,10 @@ static inline uint64_t hub_hash(const struct hub *h, struct dun_slice bytes)
 
 /* The configured namespace of @channel; NULL: there is none, or its source has no such channel. */
 const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel);
+static inline bool hub_publishes_to_feed(const struct hub_namespace *ns) /* @ns may be NULL */
+{
+    return ns != NULL && hub_source_takes(ns->source);
+}
 /* The part of @channel that names its namespace, for error messages. */
 struct dun_slice hub_ns_name(const struct hub *h, struct dun_slice channel, bool *configured);
 

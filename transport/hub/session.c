@@ -323,7 +323,7 @@ bool session_busy(const struct session *s)
 
 bool session_awaits_reply(const struct session *s)
 {
-    if (s->pending_count > 0) return true;
+    if (s->extra->pending != 0) return true;
     /* A publish may wait for the backend, or for a position, before it is pending. */
     return s->hub->mode.serving && (session_in_flight(s) > 0 || session_busy(s));
 }

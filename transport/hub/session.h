@@ -71,6 +71,7 @@ struct session_extra {
     struct dun_list_node in_chosen; /* see move.h */
     uint32_t paused_s;              /* when its last pause ended */
     uint32_t pending;               /* index + 1 of the first request in flight; 0 = none */
+    uint32_t feed_count;            /* its part of pace.feed_count */
     struct dun_rate_window begun;   /* channels that it created, each minute */
 };
 
@@ -96,10 +97,10 @@ struct session {
     uint32_t out_saved;            /* by compression, since the last input */
     uint32_t out_recent;           /* added since session_allow_transit(), without overflow */
     uint32_t due_s;
-    uint32_t half_s; /* when input of it was complete last; see made_use() */
-    uint16_t pending_count;
-    uint16_t waiting;  /* questions that wait for a barrier */
-    uint16_t deferred; /* commands that the feature behind the hooks will answer later */
+    uint32_t half_s;        /* when input of it was complete last; see made_use() */
+    uint16_t pending_count; /* leaves out the publishes to feeds */
+    uint16_t waiting;       /* questions that wait for a barrier */
+    uint16_t deferred;      /* commands that the feature behind the hooks will answer later */
     uint16_t sub_count;
     uint8_t inputs; /* reads so far that completed a request or a frame, at most 255 */
     uint8_t phase;

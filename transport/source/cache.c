@@ -3,8 +3,6 @@
 
 #include "store/cache.h"
 
-_Static_assert((int)DUN_PENDING_MAX <= (int)CACHE_OPEN_MARK, "no publish has that bit");
-
 enum {
     /* Limits a backfill's page, because other clients' large pages wait behind it. */
     PAGE_BYTES_MAX = 512 << 10

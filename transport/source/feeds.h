@@ -53,8 +53,10 @@ struct hub_feeds {
     /* A client has subscribed to @channel, so that operators can be warned of one that will not
      * work as expected. @force_recovery: of its namespace. May be NULL. */
     void (*subscribed)(void *ctx, struct dun_slice channel, bool force_recovery);
-    /* As submit in struct hub_ops. */
+    /* As submit in struct hub_ops. A reply with DUN_E_MORE only says that the publish is stalled;
+     * the real one follows. */
     dun_err (*publish)(void *ctx, uint64_t cookie, const struct hub_publish *p);
+    uint64_t publish_room; /* bytes that the publishes of all workers may take while they wait */
     /* NULL: the peer reads the sources from its start. Else it takes their channels from its voter
      * for as long as it is an edge, and calls this once when it is none. */
     void (*begin_reading)(void *ctx);

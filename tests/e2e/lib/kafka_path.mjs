@@ -2,7 +2,8 @@
 // A broker names its own address in its replies, so the path puts its own there.
 import net from 'node:net';
 
-const FETCH = 1; // API keys
+const PRODUCE = 0; // API keys
+const FETCH = 1;
 const METADATA = 3;
 
 /** Calls @take with each request or response of @socket, length included. */
@@ -26,7 +27,7 @@ function addressBytes(host, port) {
 
 export class KafkaPath {
   #sockets = new Set();
-  #held = []; // fetches that wait, each a function that sends it
+  #held = []; // frames that wait, each a function that sends it
   #state = 'open';
 
   /** @bootstrap: of a Kafka with one node on this host. Sets .bootstrap, for the peer. */
@@ -51,6 +52,11 @@ export class KafkaPath {
   /** Holds back further fetches. The broker still answers all else. */
   stall() {
     this.#state = 'stalled';
+  }
+
+  /** The broker writes records, but its acknowledgements wait, and so does all that follows them. */
+  delayAcks() {
+    this.#state = 'late';
   }
 
   open() {
@@ -80,12 +86,15 @@ export class KafkaPath {
       if (key === FETCH && this.#state === 'stalled') this.#held.push(() => broker.write(request));
       else broker.write(request);
     });
+    let late = false;
     onFrames(broker, (response) => {
       const id = response.readInt32BE(4);
       const at = asked.get(id) === METADATA ? response.indexOf(addressBytes(host, port)) : -1;
       if (at >= 0) addressBytes(host, this.port).copy(response, at);
+      late = this.#state === 'late' && (late || asked.get(id) === PRODUCE);
       asked.delete(id);
-      peer.write(response);
+      if (late) this.#held.push(() => peer.write(response));
+      else peer.write(response);
     });
   }
 }

@@ -7,7 +7,9 @@
  * (3) Each channel has its own result: a publish that was never submitted is refused, not unknown.
  * (4) A broadcast continues even if its client has disconnected.
  * (5) Every other turn is the oldest broadcast's. If all only took turns, they would end together,
- *     after their callers had given up. The other turns go round, so a short one need not wait. */
+ *     after their callers had given up. The other turns go round, so a short one need not wait.
+ * (6) Publishes to feeds have their own window (pace.c). Broadcasts that wait for it form a second
+ *     line, so they hold up no others. */
 #include "transport/hub/publish/broadcast.h"
 
 #include "base/alloc.h"
@@ -39,6 +41,16 @@ static struct dun_slice keep(uint8_t **at, struct dun_slice s)
     return dun_slice(to, s.len);
 }
 
+static void join_line(struct broadcast_line *line, struct broadcast *b)
+{
+    dun_list_remove(&b->node);
+    dun_list_remove(&b->in_turns);
+    dun_list_append(&line->queue, &b->node);
+    dun_list_append(&line->turns, &b->in_turns);
+}
+
+static void serve_line(struct hub *h, struct broadcast_line *line);
+
 dun_err broadcast_begin(struct session *s, const struct hub_publish *p, struct dun_slice channels,
                         uint32_t count)
 {
@@ -57,20 +69,20 @@ dun_err broadcast_begin(struct session *s, const struct hub_publish *p, struct d
     b->publish.tags = keep(&at, p->tags);
     b->channels = keep(&at, channels);
     h->broadcasts.bytes += size;
-    dun_list_append(&h->broadcasts.queue, &b->node);
-    dun_list_append(&h->broadcasts.turns, &b->in_turns);
+    struct broadcast_line *line = &h->broadcasts.usual;
+    join_line(line, b);
     /* If others wait, they are continued at the end of the turn. Not here: that could complete one,
      * and its client's next broadcast would begin inside this call, and so on. */
-    if (dun_list_first(&h->broadcasts.queue) == &b->node) broadcast_feed(h);
+    if (dun_list_first(&line->queue) == &b->node) serve_line(h, line);
     return DUN_OK;
 }
 
-static struct broadcast *oldest_of(const struct hub_broadcasts *all)
+static struct broadcast *oldest_of(const struct broadcast_line *all)
 {
     return DUN_CONTAINER(dun_list_first(&all->queue), struct broadcast, node);
 }
 
-static struct broadcast *next_of(struct hub_broadcasts *all)
+static struct broadcast *next_of(struct broadcast_line *all)
 {
     all->oldest_is_next = !all->oldest_is_next;
     if (!all->oldest_is_next) return oldest_of(all);
@@ -106,6 +118,17 @@ static bool group_has_room(const struct hub *h, struct dun_slice channel)
            atomic_load(&h->ops.bulk[group].bytes) < BULK_BYTES_MAX;
 }
 
+static bool goes_to_feed(const struct hub *h, struct dun_slice channel)
+{
+    return h->ops.feeds != NULL && hub_publishes_to_feed(hub_ns(h, channel));
+}
+
+static bool has_room(const struct hub *h, struct dun_slice channel, bool to_feed)
+{
+    if (to_feed) return h->pace.feed_bulk_bytes < pace_feed_bytes_max(h);
+    return h->pending.bulk_bytes < BULK_BYTES_MAX && group_has_room(h, channel);
+}
+
 static dun_err submit(struct hub *h, struct session *s, uint32_t tag, const struct hub_publish *p)
 {
     size_t bytes = p->channel.len + p->key.len + p->data.len + p->tags.len + BULK_OVERHEAD;
@@ -117,17 +140,23 @@ static dun_err submit(struct hub *h, struct session *s, uint32_t tag, const stru
 bool broadcast_submit_one(struct session *s, uint32_t tag, const struct hub_publish *p)
 {
     struct hub *h = s->hub;
-    return dun_list_empty(&h->broadcasts.queue) && h->pending.bulk_bytes < BULK_BYTES_MAX &&
-           group_has_room(h, p->channel) && submit(h, s, tag, p) == DUN_OK;
+    bool to_feed = goes_to_feed(h, p->channel);
+    return dun_list_empty(to_feed ? &h->broadcasts.feed.queue : &h->broadcasts.usual.queue) &&
+           has_room(h, p->channel, to_feed) && submit(h, s, tag, p) == DUN_OK;
 }
 
-/* false: the next channel has to wait. */
-static bool send_next(struct hub *h, struct broadcast *b)
+/* false: @line has to wait. */
+static bool send_next(struct hub *h, const struct broadcast_line *line, struct broadcast *b)
 {
     struct hub_publish *p = &b->publish;
     if (b->s != NULL && b->s->phase != SESSION_OPEN) b->s = NULL;
     p->channel = dun_slice(b->channels.data + 1, b->channels.data[0]);
-    if (!group_has_room(h, p->channel)) return false;
+    bool to_feed = goes_to_feed(h, p->channel);
+    if (!has_room(h, p->channel, to_feed)) {
+        bool moves = to_feed && line != &h->broadcasts.feed;
+        if (moves) join_line(&h->broadcasts.feed, b);
+        return moves;
+    }
     size_t used = 1 + p->channel.len;
     b->channels = dun_slice(b->channels.data + used, b->channels.len - used);
     uint32_t tag = b->tag++;
@@ -136,21 +165,30 @@ static bool send_next(struct hub *h, struct broadcast *b)
     return true;
 }
 
-void broadcast_feed(struct hub *h)
+static void serve_line(struct hub *h, struct broadcast_line *line)
 {
-    bool room = true;
-    while (room && !dun_list_empty(&h->broadcasts.queue) &&
-           h->pending.bulk_bytes < BULK_BYTES_MAX) {
-        struct broadcast *b = next_of(&h->broadcasts);
-        room = send_next(h, b);
+    /* A full window ends the loop before next_of(), which would use up a broadcast's turn. */
+    bool room = true, is_feed = line == &h->broadcasts.feed;
+    while (room && !dun_list_empty(&line->queue) &&
+           (is_feed ? h->pace.feed_bulk_bytes < pace_feed_bytes_max(h)
+                    : h->pending.bulk_bytes < BULK_BYTES_MAX)) {
+        struct broadcast *b = next_of(line);
+        room = send_next(h, line, b);
         if (b->tag == b->count) destroy(h, b);
     }
 }
 
+void broadcast_feed(struct hub *h)
+{
+    serve_line(h, &h->broadcasts.feed);
+    serve_line(h, &h->broadcasts.usual);
+}
+
 void broadcast_stop(struct hub *h, dun_err e)
 {
-    while (!dun_list_empty(&h->broadcasts.queue)) {
-        struct broadcast *b = oldest_of(&h->broadcasts);
+    const struct broadcast_line *usual = &h->broadcasts.usual, *feed = &h->broadcasts.feed;
+    while (!dun_list_empty(&usual->queue) || !dun_list_empty(&feed->queue)) {
+        struct broadcast *b = oldest_of(dun_list_empty(&usual->queue) ? feed : usual);
         while (b->tag < b->count)
             refuse(b, b->tag++, e);
         destroy(h, b);
@@ -159,6 +197,8 @@ void broadcast_stop(struct hub *h, dun_err e)
 
 void broadcast_forget(struct session *s)
 {
-    DUN_LIST_EACH (b, &s->hub->broadcasts.queue, struct broadcast, node)
+    DUN_LIST_EACH (b, &s->hub->broadcasts.usual.queue, struct broadcast, node)
+        if (b->s == s) b->s = NULL;
+    DUN_LIST_EACH (b, &s->hub->broadcasts.feed.queue, struct broadcast, node)
         if (b->s == s) b->s = NULL;
 }

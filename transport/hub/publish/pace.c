@@ -7,7 +7,10 @@
  *     more to say, it goes to the end of the queue.
  * (3) The answer to a publish lets the queue go on: the worker then calls hub_pace().
  * (4) A refusal would cost a client with running numbers its connection. So (1) does not hold for it, and
- *     all workers together leave a quarter of a group's room to others. */
+ *     all workers together leave a quarter of a group's room to others.
+ * (5) Publishes to a feed have a window of their own, which pauses a client only at such a publish.
+ *     They leave that window when the feed reports them as stalled. So a healthy Kafka slows its
+ *     publishers, and a stalled one soon holds up nobody. */
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"
 
@@ -31,7 +34,8 @@ bool pace_is_paused(const struct session *s)
 /* Broadcasts have a limit of their own and always fill it, so they do not count here. */
 static bool has_room(const struct hub *h)
 {
-    return h->pending.count - h->pending.bulk_pending - h->pace.numbered_count <
+    return h->pending.count - h->pending.bulk_pending - h->pending.feed_count -
+                   h->pace.numbered_count <
                PACE_IN_FLIGHT_MAX &&
            h->pace.bytes < PACE_IN_FLIGHT_BYTES_MAX;
 }
@@ -44,6 +48,39 @@ static bool has_numbered_room(const struct hub *h)
     return h->pace.numbered_count == 0 ||
            (h->pace.numbered_count < room / workers &&
             h->pace.numbered_bytes < PACE_IN_FLIGHT_BYTES_MAX / workers);
+}
+
+/* Clients and broadcasts each get a quarter of the feed's room; stalled publishes may take half. */
+uint64_t pace_feed_bytes_max(const struct hub *h)
+{
+    uint64_t workers = h->options->worker_count != 0 ? h->options->worker_count : 1;
+    uint64_t share = h->ops.feeds->publish_room / 4 / workers;
+    return share < PACE_IN_FLIGHT_BYTES_MAX ? share : PACE_IN_FLIGHT_BYTES_MAX;
+}
+
+static bool has_feed_room(const struct hub *h)
+{
+    return h->pace.feed_count < PACE_IN_FLIGHT_MAX && h->pace.feed_bytes < pace_feed_bytes_max(h);
+}
+
+bool pace_holds_feed(struct session *s, struct dun_slice channel)
+{
+    struct hub *h = s->hub;
+    struct pace *p = &h->pace;
+    if (s->extra->feed_count == 0) return false;
+    bool turn = s == p->turn ? p->turn_left > 0 : dun_list_empty(&p->feed);
+    if ((turn && has_feed_room(h)) || !hub_publishes_to_feed(hub_ns(h, channel))) return false;
+    if (!pace_is_paused(s)) dun_list_append(&p->feed, &session_extra(s)->in_paused);
+    counter_add(&h->counters, COUNTER_PACED, 1);
+    return true;
+}
+
+void pace_feed_released(struct session *s)
+{
+    struct session_extra *x = session_extra(s);
+    if (--x->feed_count > 0 || !pace_is_paused(s)) return;
+    dun_list_remove(&x->in_paused);
+    dun_list_prepend(&s->hub->pace.feed, &x->in_paused);
 }
 
 bool pace_admits(struct session *s)
@@ -101,6 +138,8 @@ struct session *pace_next(const struct hub *h)
 {
     struct session *s = pace_first(&h->pace);
     if (s != NULL && (s->pending_count == 0 || has_room(h))) return s;
+    s = first_in(&h->pace.feed);
+    if (s != NULL && (s->extra->feed_count == 0 || has_feed_room(h))) return s;
     s = first_in(&h->pace.numbered);
     return s != NULL && has_numbered_room(h) ? s : NULL;
 }

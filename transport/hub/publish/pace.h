@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/list.h"
+#include "base/slice.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -32,6 +33,10 @@ struct pace {
     struct dun_list numbered;
     uint32_t numbered_count;
     uint64_t numbered_bytes;
+    /* So have the publishes to feeds. Stalled ones count nowhere. */
+    struct dun_list feed;
+    uint32_t feed_count;
+    uint64_t feed_bytes, feed_bulk_bytes; /* of clients, and of broadcasts */
 };
 
 struct session *pace_first(const struct pace *p); /* of `paused`; NULL: it is empty */
@@ -42,6 +47,10 @@ bool pace_admits(struct session *s);
 bool pace_holds(struct session *s);
 void pace_published(struct session *s, uint32_t bytes); /* a publish is in flight */
 void pace_answered(struct session *s);                  /* one is no more */
+/* Returns true if @channel is a feed's, and the publish of @s to it must wait until hub_pace(). */
+bool pace_holds_feed(struct session *s, struct dun_slice channel);
+void pace_feed_released(struct session *s); /* one of its publishes to a feed no longer counts */
+uint64_t pace_feed_bytes_max(const struct hub *h); /* limits feed_bytes, and feed_bulk_bytes too */
 bool pace_is_paused(const struct session *s);
 void pace_release(struct session *s); /* ends its pause, if there is one */
 /* Is it paused, or was it within the last second? Then some of what it sent may be unread yet. */

@@ -5,6 +5,7 @@
  * (1) A used slot is in the list of its session, or its session has ended.
  * (2) pending.count is the number of used slots. bulk_pending and bulk_bytes are the number and
  *     the bytes of those that belong to broadcasts, and pace.bytes the bytes of the others.
+ *     Publishes to feeds are counted apart from both, and have their own limit of slots.
  * pending_check() asserts both.
  *
  * Latency: a publish begins when it comes here, so without the time that a paused client waits. It
@@ -34,12 +35,15 @@ struct pending {
     uint32_t group;
     uint32_t bulk;       /* bytes, if it is one of a broadcast */
     uint32_t bytes;      /* of a client's publish; see pace.c */
+    uint32_t feed_bytes; /* what it takes of the feeds' window; 0 once it is stalled */
     uint32_t prev, next; /* index + 1 in the session's list; next also in the free list */
     uint8_t kind;
     uint8_t ns;       /* of a publish; NO_NS: none */
     bool from_client; /* its new channel counts for quota.c */
     bool heard;       /* its channel has subscribers at this worker */
     bool numbered;    /* it has a running number; see pace.c */
+    bool to_feed;
+    bool feed_bulk; /* it goes to a feed for a broadcast */
     bool used;
 };
 
@@ -47,6 +51,10 @@ enum { NO_NS = 0xff };
 _Static_assert((int)DUN_NAMESPACES_MAX <= (int)NO_NS, "a namespace's index is a byte");
 
 enum { PENDING_START = 64, PENDING_GEN_MASK = 0xffffff };
+enum {
+    FEED_PENDING_MAX = 3 * DUN_PENDING_MAX, /* is more than a feed takes */
+    FEED_OVERHEAD = 512 /* a feed's memory for each publish, besides its bytes */
+};
 
 static void grow(struct hub *h)
 {
@@ -68,8 +76,29 @@ static void unlink_slot(struct hub *h, struct pending *p)
         session_extra(s)->pending = p->next;
     }
     if (p->next != 0) h->pending.slots[p->next - 1].prev = p->prev;
-    s->pending_count--;
+    if (!p->to_feed) s->pending_count--;
     p->s = NULL;
+}
+
+/* Makes @p count in the feeds' window instead of the cluster's. */
+static void enter_feed_window(struct hub *h, struct pending *p, const struct hub_publish *pub)
+{
+    p->feed_bytes = (uint32_t)(FEED_OVERHEAD + pub->channel.len + pub->key.len + pub->data.len +
+                               pub->tags.len + pub->user.len);
+    p->feed_bulk = p->bulk != 0;
+    p->bulk = 0;
+    *(p->feed_bulk ? &h->pace.feed_bulk_bytes : &h->pace.feed_bytes) += p->feed_bytes;
+    h->pace.feed_count += !p->feed_bulk;
+    if (!p->feed_bulk && p->s != NULL) session_extra(p->s)->feed_count++;
+}
+
+static void leave_feed_window(struct hub *h, struct pending *p)
+{
+    if (p->feed_bytes == 0) return;
+    *(p->feed_bulk ? &h->pace.feed_bulk_bytes : &h->pace.feed_bytes) -= p->feed_bytes;
+    h->pace.feed_count -= !p->feed_bulk;
+    if (!p->feed_bulk && p->s != NULL) pace_feed_released(p->s);
+    p->feed_bytes = 0;
 }
 
 static void free_slot(struct hub *h, uint32_t index)
@@ -89,17 +118,20 @@ static void free_slot(struct hub *h, uint32_t index)
     p->next = h->pending.free;
     h->pending.free = index + 1;
     h->pending.count--;
+    h->pending.feed_count -= p->to_feed;
 }
 
 /* Errors: DUN_E_OVERLOADED. */
-static dun_err next_cookie(struct hub *h, uint64_t *cookie)
+static dun_err next_cookie(struct hub *h, bool to_feed, uint64_t *cookie)
 {
-    if (h->pending.free == 0) {
-        if (h->pending.cap >= DUN_PENDING_MAX) return DUN_E_OVERLOADED;
-        grow(h);
-    }
+    if (to_feed ? h->pending.feed_count >= FEED_PENDING_MAX
+                : h->pending.count - h->pending.feed_count >= DUN_PENDING_MAX)
+        return DUN_E_OVERLOADED;
+    if (h->pending.free == 0) grow(h);
     uint32_t index = h->pending.free - 1;
-    *cookie = (uint64_t)h->worker << 56 | (uint64_t)h->pending.slots[index].gen << 32 | index;
+    /* The index skips the bit CACHE_OPEN_MARK. */
+    uint32_t low = index / CACHE_OPEN_MARK << CACHE_ID_SHIFT | index % CACHE_OPEN_MARK;
+    *cookie = (uint64_t)h->worker << 56 | (uint64_t)h->pending.slots[index].gen << 32 | low;
     return DUN_OK;
 }
 
@@ -112,6 +144,7 @@ static void take_slot(struct hub *h, struct pending request)
     struct session *s = request.s;
     h->pending.free = p->next;
     h->pending.count++;
+    h->pending.feed_count += request.to_feed;
     h->pending.bulk_bytes += request.bulk;
     h->pending.bulk_count[request.group] += request.bulk != 0;
     h->pending.bulk_pending += request.bulk != 0;
@@ -126,14 +159,15 @@ static void take_slot(struct hub *h, struct pending request)
     p->next = s->extra->pending;
     if (s->extra->pending != 0) h->pending.slots[s->extra->pending - 1].prev = index + 1;
     session_extra(s)->pending = index + 1;
-    s->pending_count++;
+    if (!p->to_feed) s->pending_count++;
 }
 
 /* Submits @pub, and records it as the request @p. Errors: DUN_E_OVERLOADED. */
 static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pending p)
 {
     uint64_t cookie;
-    dun_err e = next_cookie(h, &cookie);
+    p.to_feed = hub_publishes_to_feed(pub->ns);
+    dun_err e = next_cookie(h, p.to_feed, &cookie);
     if (e == DUN_OK) e = h->ops.submit(h->ops.ctx, cookie, pub);
     if (e != DUN_OK) return e;
     p.group = store_group_of(pub->channel, h->options->group_count);
@@ -142,6 +176,7 @@ static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pendi
     if (p.from_client) p.payer = quota_payer(p.s, pub->user);
     p.begun_us = h->now_us;
     p.heard = p.kind == PUBLISH && hub_find(h, pub->channel) != NULL;
+    if (p.to_feed) enter_feed_window(h, &p, pub);
     take_slot(h, p);
     return DUN_OK;
 }
@@ -152,6 +187,7 @@ static dun_err submit_paced(struct session *s, enum kind kind, uint32_t tag,
     bool numbered = s->proto->number != NULL;
     if (numbered) s->proto->number(s, &pub->options.fence);
     uint32_t bytes = (uint32_t)(pub->data.len + pub->tags.len + pub->info.len);
+    if (hub_publishes_to_feed(pub->ns)) bytes = 0;
     dun_err e = submit(
         s->hub, pub,
         (struct pending){
@@ -224,6 +260,7 @@ dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel
 
 void pending_drop(struct session *s)
 {
+    if (s->extra->feed_count != 0) session_extra(s)->feed_count = 0;
     while (s->extra->pending != 0)
         unlink_slot(s->hub, &s->hub->pending.slots[s->extra->pending - 1]);
     DUN_ASSERT(s->pending_count == 0);
@@ -247,9 +284,10 @@ static void answer(struct hub *h, uint32_t index, const struct node_reply *reply
 {
     const struct pending p = h->pending.slots[index]; /* an answer may lead to new requests */
     struct node_reply r = *reply;
+    leave_feed_window(h, &h->pending.slots[index]);
     if (p.s != NULL) unlink_slot(h, &h->pending.slots[index]);
     free_slot(h, index);
-    if (p.s != NULL) pace_answered(p.s);
+    if (p.s != NULL && !p.to_feed) pace_answered(p.s);
     if (p.kind == BARRIER) {
         replicated_done(&h->sources.replicated, p.group, r.err, r.tree_head);
         (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
@@ -261,12 +299,16 @@ static void answer(struct hub *h, uint32_t index, const struct node_reply *reply
 
 void pending_replied(struct hub *h, const struct node_reply *r)
 {
-    uint32_t index = (uint32_t)r->cookie;
+    uint32_t low = (uint32_t)r->cookie;
+    uint32_t index = (low >> CACHE_ID_SHIFT) * CACHE_OPEN_MARK + low % CACHE_OPEN_MARK;
     uint32_t gen = (uint32_t)(r->cookie >> 32) & PENDING_GEN_MASK;
     if ((uint8_t)(r->cookie >> 56) != h->worker || index >= h->pending.cap) return;
     if (!h->pending.slots[index].used || h->pending.slots[index].gen != gen)
         return; /* answered before */
-    answer(h, index, r);
+    if (h->pending.slots[index].to_feed && r->err == DUN_E_MORE)
+        leave_feed_window(h, &h->pending.slots[index]);
+    else
+        answer(h, index, r);
 }
 
 void pending_fail(struct hub *h, dun_err e)
@@ -278,9 +320,9 @@ void pending_fail(struct hub *h, dun_err e)
 
 void pending_check(const struct hub *h)
 {
-    uint32_t used = 0, bulk = 0;
-    uint64_t bytes = 0, paced = 0;
-    DUN_ASSERT(h->pending.cap <= DUN_PENDING_MAX);
+    uint32_t used = 0, bulk = 0, to_feed = 0;
+    uint64_t bytes = 0, paced = 0, feed_bytes = 0;
+    DUN_ASSERT(h->pending.cap <= DUN_PENDING_MAX + FEED_PENDING_MAX);
     for (uint32_t i = 0; i < h->pending.cap; i++) {
         const struct pending *p = &h->pending.slots[i];
         if (!p->used) continue;
@@ -288,9 +330,13 @@ void pending_check(const struct hub *h)
         bulk += p->bulk != 0;
         bytes += p->bulk;
         paced += p->bytes;
+        to_feed += p->to_feed;
+        feed_bytes += p->feed_bytes;
         if (p->s != NULL) DUN_ASSERT(p->prev != 0 || p->s->extra->pending == i + 1);
     }
     DUN_ASSERT(used == h->pending.count && bulk == h->pending.bulk_pending &&
                bytes == h->pending.bulk_bytes);
     DUN_ASSERT(paced == h->pace.bytes + h->pace.numbered_bytes);
+    DUN_ASSERT(to_feed == h->pending.feed_count);
+    DUN_ASSERT(feed_bytes == h->pace.feed_bytes + h->pace.feed_bulk_bytes);
 }

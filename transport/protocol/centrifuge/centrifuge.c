@@ -122,6 +122,13 @@ static bool awaits_room(const struct session *s, const struct cmd *c)
     return false;
 }
 
+/* A publish that the backend has approved has waited before, and its verdict would not keep. */
+static bool awaits_feed(struct session *s, const struct cmd *c)
+{
+    return c->type == CMD_PUBLISH && !c->bad_value && centrifuge_conn(s)->extra->verdict == NULL &&
+           pace_holds_feed(s, c->publish.channel);
+}
+
 /* false: the command is malformed, and the session is closed. */
 static bool decode(struct session *s, struct dun_slice bytes, struct cmd *out)
 {
@@ -155,7 +162,8 @@ static bool run_next(struct session *s, struct dun_slice *commands)
         commands->len = 0;
     if (is_waiting(s) || !codec->next(commands, &one)) return false;
     if (!decode(s, one, &c)) return true;
-    if (!centrifuge_backend_may_pass(s, &c) || follows_subscribe(s, &c) || awaits_room(s, &c)) {
+    if (!centrifuge_backend_may_pass(s, &c) || follows_subscribe(s, &c) || awaits_room(s, &c) ||
+        awaits_feed(s, &c)) {
         *commands = all;
         return false;
     }

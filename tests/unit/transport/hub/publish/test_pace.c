@@ -1,5 +1,7 @@
 /* Claims of transport/hub/publish/pace.c. */
 #include "tests/unit/transport/hub_fixture.h"
+#include "transport/hub/publish/broadcast.h"
+#include "transport/hub/publish/publish.h"
 
 enum { TURN = 16, FLOOD = 2 * PACE_IN_FLIGHT_MAX };
 
@@ -212,12 +214,96 @@ static void a_client_that_reads_nothing_still_owes_a_pong(void **state)
     fx_destroy(f);
 }
 
+/* Its default namespace publishes to a feed, and "short" is replicated. */
+static struct fx *create_with_feed(void)
+{
+    static const struct hub_feeds feeds = {.publish_room = 64 << 20};
+    static struct hub_namespace namespaces[DUN_COUNT(fx_namespaces)];
+    struct fx *f = fx_create();
+    memcpy(namespaces, fx_namespaces, sizeof namespaces);
+    namespaces[0].source = HUB_SOURCE_OUT;
+    f->options.namespaces = namespaces;
+    f->hub.ops.feeds = &feeds;
+    return f;
+}
+
+static const char replicated[] = "{\"id\":9,\"publish\":{\"channel\":\"short:a\",\"data\":1}}";
+
+static void a_full_feed_window_pauses_only_publishes_to_feeds(void **state)
+{
+    (void)state;
+    struct fx *f = create_with_feed();
+    struct fx_client *greedy = fx_ws(f, true), *c = fx_ws(f, true);
+    flood(greedy, FLOOD);
+    publish(c, 2);
+    fx_say(c, replicated);
+    fx_say(c, replicated);
+    publish(c, 3);
+    assert_int_equal(f->submit_count, PACE_IN_FLIGHT_MAX + 3);
+    assert_false(session_wants_read(&c->s) || session_wants_read(&greedy->s));
+    while (f->submit_count > 0) {
+        commit_all(f);
+        hub_pace(&f->hub);
+        hub_check(&f->hub);
+    }
+    assert_int_equal(counter_get(&f->hub.counters, COUNTER_PUBLISHED), FLOOD + 4);
+    fx_client_destroy(c);
+    fx_client_destroy(greedy);
+    fx_destroy(f);
+}
+
+static void stalled_publishes_take_no_room_from_others(void **state)
+{
+    (void)state;
+    struct fx *f = create_with_feed();
+    struct fx_client *c = fx_ws(f, true);
+    for (uint32_t i = 0; i <= DUN_PENDING_MAX; i++) {
+        struct publish_request q = {.message = {.channel = dun_slice_str("a"),
+                                                .data = dun_slice_str("1"),
+                                                .from_client = true},
+                                    .session = &c->s};
+        assert_int_equal(publish_submit(&f->hub, &q), DUN_OK);
+        hub_replied(&f->hub, &(struct node_reply){.cookie = f->cookies[0], .err = DUN_E_MORE});
+        f->submit_count = 0;
+    }
+    assert_string_equal(fx_text(c), "");
+    assert_true(session_awaits_reply(&c->s));
+    flood(c, PACE_IN_FLIGHT_MAX);
+    fx_say(c, replicated);
+    commit_all(f);
+    assert_int_equal(counter_get(&f->hub.counters, COUNTER_PUBLISHED), PACE_IN_FLIGHT_MAX + 1);
+    hub_check(&f->hub);
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
+static void a_broadcast_that_waits_for_a_feed_holds_up_no_other(void **state)
+{
+    (void)state;
+    struct fx *f = create_with_feed();
+    struct fx_client *c = fx_ws(f, true);
+    f->hub.ops.feeds = &(struct hub_feeds){.publish_room = 100}; /* one publish fills it */
+    const struct hub_publish p = {.data = dun_slice_str("1")};
+    assert_int_equal(broadcast_begin(&c->s, &p, dun_slice_str("\1a\1b"), 2), DUN_OK);
+    assert_int_equal(broadcast_begin(&c->s, &p, dun_slice_str("\7short:a"), 1), DUN_OK);
+    assert_int_equal(f->submit_count, 2);
+    assert_string_equal(f->submitted, "short:a||1");
+    fx_client_destroy(c);
+    commit_all(f);
+    hub_pace(&f->hub);
+    assert_string_equal(f->submitted, "b||1");
+    fx_destroy(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flood_is_paused_at_the_limit_and_goes_on_with_the_answers),
         cmocka_unit_test(a_flood_of_batches_is_paused_and_not_refused),
         cmocka_unit_test(a_client_with_nothing_in_flight_is_never_paused),
+        cmocka_unit_test(a_full_feed_window_pauses_only_publishes_to_feeds),
+        cmocka_unit_test(stalled_publishes_take_no_room_from_others),
+        cmocka_unit_test(a_broadcast_that_waits_for_a_feed_holds_up_no_other),
         cmocka_unit_test(paused_clients_take_turns),
         cmocka_unit_test(large_publishes_are_counted_in_bytes),
         cmocka_unit_test(a_client_that_reads_nothing_still_owes_a_pong),
