@@ -13,6 +13,16 @@ endif()
 # C code that several tests share, and that no program needs.
 dun_library(dun_test_lib DIRS tests/lib LINK dun_centrifuge)
 
+# A library of files that a program also has. With the program's flags, ccache compiles them only once.
+function(dun_program_parts name)
+  add_library(${name} STATIC ${ARGN})
+  set_target_properties(${name} PROPERTIES POSITION_INDEPENDENT_CODE OFF COMPILE_FLAGS -fPIE)
+endfunction()
+
+# gold links in half the time. The tests that depend on how shared libraries are bound keep the programs' linker.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold DUN_HAVE_GOLD)
+
 # tests/unit mirrors the tree: tests/unit/<folder>/test_<file>.c, each its own program.
 function(dun_unit_tests dir)
   file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${dir}/test_*.c)
@@ -29,6 +39,9 @@ function(dun_unit_tests dir)
     set(target "unit_${folder}_${stem}")
     add_executable(${target} ${test})
     target_link_libraries(${target} ${ARGN} PkgConfig::CMOCKA)
+    if(DUN_HAVE_GOLD AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND dir MATCHES "${one_thread}")
+      target_link_options(${target} PRIVATE -fuse-ld=gold)
+    endif()
     set(options LOAD ${load})
     if(long_units AND stem MATCHES "${long_units}")
       list(APPEND options LONG)
@@ -101,7 +114,7 @@ target_sources(unit_cmd_test_notify PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlind/noti
 target_link_libraries(unit_cmd_test_notify dun_loop)
 
 file(GLOB config_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config*.c)
-add_library(dun_test_config STATIC ${config_sources})
+dun_program_parts(dun_test_config ${config_sources})
 target_link_libraries(dun_test_config dun_loop dun_client $<TARGET_NAME_IF_EXISTS:dun_kafka> dun_args)
 target_link_libraries(unit_cmd_test_config_kafka dun_test_config)
 target_link_libraries(unit_cmd_test_config_mqtt dun_test_config)

@@ -30,7 +30,7 @@ list(APPEND fuzz_sources ${import_sources})
 set(fuzz_libraries dun_test_lib dun_protocol dun_link dun_tls $<TARGET_NAME_IF_EXISTS:dun_kafka>
     dun_args)
 
-add_library(dun_fuzz_parts STATIC ${fuzz_sources})
+dun_program_parts(dun_fuzz_parts ${fuzz_sources})
 target_link_libraries(dun_fuzz_parts PUBLIC ${fuzz_libraries})
 
 # Each target has the one entry point of libFuzzer, so each is renamed on its own.
