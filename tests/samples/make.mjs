@@ -8,6 +8,7 @@ import { dunlin } from '../e2e/lib/env.mjs';
 import { call } from '../e2e/lib/http.mjs';
 import { story } from '../e2e/lib/peers.mjs';
 import { until } from '../e2e/lib/wait.mjs';
+import { MQTT_FLAGS, makeMqttState } from './mqtt_state.mjs';
 
 const CHANNELS = ['plain', 'keyed', 'versioned', 'tagged', 'removed', 'state:door', '@iot:1/temp', '@iot:2/temp'];
 const NAMESPACES = ['state', '@iot'].flatMap((name) =>
@@ -24,11 +25,13 @@ async function publishEachKind(peer, n) {
   await call(peer, 'history_remove', { channel: 'removed' });
 }
 
-story('a directory with each kind of message in a snapshot and in the log, and a change of voters', async () => {
-  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=8MiB', ...NAMESPACES] })).start();
+story('a directory with each kind of message and MQTT state in a snapshot and in the log, and a change of voters', async () => {
+  const extra = [...NAMESPACES, ...MQTT_FLAGS];
+  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=8MiB', '--set', 'store.max_message_size=64KiB', ...extra] })).start();
   const [n1, n2] = cluster.peers;
   await publishEachKind(n1, 1);
   await publishEachKind(n2, 2);
+  await makeMqttState(n2, 'snapshot');
   await until('the log was replaced by snapshots', 60_000, async () => {
     await call(n1, 'publish', { channel: 'filler', data: 'x'.repeat(60_000), skip_history: true });
     return /^dunlin_disk_snapshots_total 64$/m.test(await n1.metrics());
@@ -36,11 +39,14 @@ story('a directory with each kind of message in a snapshot and in the log, and a
   await publishEachKind(n2, 3);
   execFileSync(dunlin, ['voters', 'set', 'n1', '--server', n1.url]);
   await publishEachKind(n1, 4);
+  await makeMqttState(n2, 'log');
   const histories = {};
   for (const channel of CHANNELS) histories[channel] = await call(n1, 'history', { channel, limit: 100 });
+  await n2.pause(); // its clients stay connected, so their wills are in the files
   await n1.terminate();
   const check = await checkStore(n1.dir);
-  writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify({ extra: NAMESPACES, check, histories }, null, 2)}\n`);
+  const expected = { extra, check, histories, mqtt: ['snapshot', 'log'] };
+  writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify(expected, null, 2)}\n`);
   const [, version] = execFileSync(dunlin, ['--version'], { encoding: 'utf8' }).split(/\s/);
   const sample = fileURLToPath(new URL(`${version}.tar.gz`, import.meta.url));
   execFileSync('tar', ['-C', n1.dir, '--owner=0', '--group=0', '-czf', sample, '.']);
