@@ -241,9 +241,9 @@ dun_e2e_test(drain 900 LOAD 4 MEASURES FULL asan tsan)
 dun_e2e_test(values_mixed 900 LONG LOCK previous)
 dun_e2e_test(drain_mixed 900 LONG LOCK previous)
 dun_e2e_test(can_stop 300 FULL asan tsan)
-dun_e2e_test(verdict 900 LOCK previous) # its full form runs the previous release
+dun_e2e_test(verdict 900 LOCK previous) # its full form runs release 0.3.0
 dun_e2e_test(rolling_script 600 LOAD 2)
-dun_e2e_test(mixed 900 LOAD 4 LOCK previous) # builds the previous release
+dun_e2e_test(mixed 1800 LOAD 4 LOCK previous) # builds the previous release and 0.3.0
 dun_e2e_test(upgrade_chain 1200 LOAD 4 LONG LOCK previous) # and all before it
 
 # What these test is not C.

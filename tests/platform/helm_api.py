@@ -12,6 +12,7 @@ from helm_config import check_fields_of_kubernetes, check_import, check_values_o
 from helm_files import EVERY_VALUE, changed_by, value_at
 
 APPS = f"/apis/apps/v1/namespaces/{NAMESPACE}"
+BEFORE_MQTT = "456406fb"  # release 0.3.0
 BEFORE_POLICY = "f263adf9"  # the last chart without the values for platform teams
 INGRESS = "--set=ingress.enabled=true,ingress.host=push.example"
 
@@ -363,6 +364,7 @@ check_every_value()
 check_documented_examples()
 for name, apply_mode in {"server": "--server-side=true", "client": "--server-side=false"}.items():
     check_upgrade(f"{name}-released", previous_chart(), apply_mode)
+    check_upgrade(f"{name}-older", previous_chart(BEFORE_MQTT), apply_mode)
     check_upgrade(f"{name}-later", previous_chart(BEFORE_POLICY), apply_mode)
     check_turning_the_autoscaler_on(name, apply_mode)
     print(f"{apply_mode}: earlier charts upgrade in place, and turning the autoscaler on stops no edge")

@@ -1,7 +1,7 @@
 """Compares this build with the previous release: within each run, and then the run with the median ratio counts."""
 
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runs import Row, Run, figure
 from summary import FIGURES, SETTINGS
@@ -20,6 +20,8 @@ class Target:
 
 ALWAYS = {"work": "W2d", "system": "dunlin3+key always"}
 USERS = "dunlin3+2edges+key always"
+# The ratios are against this commit, release 0.3.0. Against any other, these figures should be no worse.
+TARGETS_BASE = "456406fb"
 # work_targets.go measures exactly these.
 TARGETS = [
     *(Target(f"Publishes per CPU-second with `always`, {n} in flight", "acked_cpu_s", 1.5, {**ALWAYS, "inflight": n})
@@ -71,8 +73,10 @@ def target_cells(target: Target, runs: list[Run]) -> list[str]:
             f"{goal}, {verdict}"]
 
 
-def previous_table(runs: list[Run], only_targets: bool) -> str:
+def previous_table(runs: list[Run], commit: str, only_targets: bool) -> str:
     works = {row["work"] for run in runs for row in run}
     targets = TARGETS if only_targets else [t for t in TARGETS if t.where["work"] in works] + no_worse_targets(runs)
+    if commit != TARGETS_BASE:
+        targets = [replace(target, ratio=1) for target in targets]
     head = ["workload", "this build", "previous release", "this ÷ previous", "range of the runs", "target"]
     return markdown(head, [target_cells(target, runs) for target in targets])

@@ -1,13 +1,15 @@
 // Peers of this release and of the one before it form one cluster, so an upgrade is a rolling
 // restart, and so is the way back. Where two releases do not understand each other, both say so.
+// Release 0.3.0 takes part too, because a cluster may still be at its format level.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { MQTT_FLAGS, expectMqttState, makeMqttState } from '../../samples/mqtt_state.mjs';
 import { sdkClient } from '../lib/client.mjs';
 import { checkStore, expectAll, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { call, eventStream } from '../lib/http.mjs';
 import { Cluster, run, scratchDir, story } from '../lib/peers.mjs';
-import { release } from '../lib/previous.mjs';
+import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
@@ -15,14 +17,20 @@ import { CONFIG, followManual, planCluster, settled, startAll, startLoad, succee
 import { until } from '../lib/wait.mjs';
 import { Watcher } from '../lib/watcher.mjs';
 
-const previous = release();
 const versionOf = async (program) => (await run(program, ['--version']).exited).stdout.split(' ')[1];
-const [OLD, NEW] = await Promise.all([previous.dunlind, dunlind].map(versionOf));
+const described = async (programs, level) => ({ ...programs, level, version: await versionOf(programs.dunlind) });
+const previous = await described(release(), 2);
+const levelOne = await described(release(RELEASE_0_3), 1);
+const NEW = await versionOf(dunlind);
+
+function storyWithEach(name, check) {
+  for (const old of [previous, levelOne]) story(`${old.version}: ${name}`, () => check(old));
+}
 
 /** Waits until `status` of both releases' tools shows each peer with the version of its program. */
-async function expectVersions(peers) {
-  const wanted = Object.fromEntries(peers.map((peer) => [peer.name, peer.program === dunlind ? NEW : OLD]));
-  for (const program of [previous.dunlin, dunlin])
+async function expectVersions(old, peers) {
+  const wanted = Object.fromEntries(peers.map((peer) => [peer.name, peer.program === dunlind ? NEW : old.version]));
+  for (const program of [old.dunlin, dunlin])
     await until('dunlin status shows the releases', 20_000, async () => {
       const { status, stdout } = await run(program, ['status', '--server', peers[0].url]).exited;
       const rows = [...stdout.matchAll(/^(\w+) +ready +(?:voter|edge) +(\S+)/gm)];
@@ -36,10 +44,10 @@ const readItsFiles = (peer) => peer.logged(/ disk_read .*state=complete/);
 
 const TREE = ['last_value=true', 'history_size=100000', 'history_ttl=1h'].flatMap((it) => ['--set', `namespaces.@iot.${it}`]);
 
-/** Starts a cluster of the previous release, with directories and a tree. */
-async function startPrevious(edges) {
-  const cluster = await new Cluster({ config: CONFIG, edges, extra: TREE }).plan();
-  for (const peer of cluster.all) peer.program = previous.dunlind;
+/** Starts a cluster of the release @old, with directories and a tree. */
+async function startOld(old, edges, extra = TREE) {
+  const cluster = await new Cluster({ config: CONFIG, edges, extra }).plan();
+  for (const peer of cluster.all) peer.program = old.dunlind;
   for (const peer of cluster.peers) useDirectory(peer, 'always');
   return cluster.start(60_000);
 }
@@ -72,9 +80,9 @@ async function startTreeLoad(peers) {
   };
 }
 
-story('an upgrade under load, with edges, directories and a tree, and the way back, lose nothing', async () => {
-  assert.notEqual(OLD, NEW, 'raise the version after a release');
-  const cluster = await startPrevious(2);
+storyWithEach('an upgrade under load, with edges, directories and a tree, and the way back, lose nothing', async (old) => {
+  assert.notEqual(old.version, NEW, 'raise the version after a release');
+  const cluster = await startOld(old, 2);
   const { all, peers: voters } = cluster;
   const [n1, n2, n3, e1, e2] = all;
   const load = await startLoad(all);
@@ -84,7 +92,7 @@ story('an upgrade under load, with edges, directories and a tree, and the way ba
     for (const peer of order) {
       await step(all, load, peer, program, { kill: peer === killed });
       if (voters.includes(peer)) await readItsFiles(peer);
-      await expectVersions(all);
+      await expectVersions(old, all);
       for (const { name, log } of all) assert.ok(!log.some((line) => / version_mismatch /.test(line)), name);
     }
   }
@@ -93,16 +101,16 @@ story('an upgrade under load, with edges, directories and a tree, and the way ba
   // A change of voters makes the new release write the record of group 0, which the old one must read.
   await succeeds(voters, 'voters', 'add', 'e1');
   await succeeds(voters, 'voters', 'remove', 'e1');
-  await roll(previous.dunlind, [e2, n3, n2, n1, e1], n3);
+  await roll(old.dunlind, [e2, n3, n2, n1, e1], n3);
   await Promise.all([load.finish(), tree.finish()]);
   await expectAll(load.publisher, all);
   console.log(`${load.publisher.acked} messages, ${load.publisher.retries} tried again`);
 
   // With all peers down at once, history can only come from the files.
-  for (const program of [dunlind, previous.dunlind]) {
+  for (const program of [dunlind, old.dunlind]) {
     await cluster.killAll();
     for (const peer of voters) {
-      const check = await run(previous.dunlin, ['store', 'check', peer.dir]).exited;
+      const check = await run(old.dunlin, ['store', 'check', peer.dir]).exited;
       assert.equal(check.status, 0, check.stdout + check.stderr);
       Object.assign(peer, { program, log: [] });
     }
@@ -116,7 +124,7 @@ story('an upgrade under load, with edges, directories and a tree, and the way ba
 
 story('cluster upgrade at a new edge does not take an old voter\'s word that it is done', async () => {
   const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
-  for (const peer of cluster.peers) peer.program = previous.dunlind;
+  for (const peer of cluster.peers) peer.program = levelOne.dunlind;
   await cluster.start(60_000);
   const refused = await tool(cluster.edges, 'cluster', 'upgrade');
   assert.match(`${refused.status} ${refused.stderr}`, /^1 .*n\d runs an older release/);
@@ -124,7 +132,7 @@ story('cluster upgrade at a new edge does not take an old voter\'s word that it 
 });
 
 story('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async () => {
-  const cluster = await startPrevious(1);
+  const cluster = await startOld(levelOne, 1);
   const { all, peers: voters, edges: [e1] } = cluster;
   const [n1, n2] = voters;
   const load = await startLoad(all);
@@ -156,7 +164,7 @@ story('cluster upgrade raises the format level under load once no old peer is le
   for (const { dir } of voters) {
     const { format, cluster: stored } = await checkStore(dir);
     assert.deepEqual([format, stored], [3, id]);
-    assert.match((await run(previous.dunlin, ['store', 'check', dir]).exited).stderr, /format 3/);
+    assert.match((await run(levelOne.dunlin, ['store', 'check', dir]).exited).stderr, /format 3/);
   }
   await cluster.start(60_000);
   await expectAll(load.publisher, all);
@@ -164,12 +172,12 @@ story('cluster upgrade raises the format level under load once no old peer is le
   await expectLevel(2);
 
   // A voter that is put back refuses its files. Without them it stays out, as does an edge, and both are named.
-  await replace(n1, previous.dunlind);
+  await replace(n1, levelOne.dunlind);
   n1.expectExit = true;
   assert.equal((await n1.process.exited).status, 78);
   n1.extra = [];
   n1.start();
-  await replace(e1, previous.dunlind);
+  await replace(e1, levelOne.dunlind);
   await until('n2 serves, and both say what is wrong with n1', 20_000, async () => {
     const { ready, causes } = (await n2.readyz()).json();
     return ready && causes.n1 === 'other_version' && (await n1.readyz()).json().code === 'wire_version';
@@ -179,13 +187,46 @@ story('cluster upgrade raises the format level under load once no old peer is le
   assert.match((await tool([n2], 'status')).stdout, /n1 runs an incompatible version; install the release of the other/);
 });
 
+story('a cluster that the previous release left at format level 1 stays there, serves, and can go back', async () => {
+  const cluster = await startOld(levelOne, 1);
+  const { all, peers: [n1] } = cluster;
+  await cluster.killAll();
+  for (const peer of all) peer.program = previous.dunlind;
+  await cluster.start(60_000);
+  const load = await startLoad(all);
+  for (const peer of all) await step(all, load, peer, dunlind);
+  await step(all, load, n1, previous.dunlind);
+  await readItsFiles(n1);
+  for (const peer of all) assert.equal((await peer.status()).cluster.format_level, 1);
+
+  // The previous release knows level 2, so its peer neither prevents this step nor is shut out by it.
+  await succeeds(all.slice(1), 'cluster', 'upgrade');
+  await until('n1 has level 2', 20_000, async () => (await n1.status()).cluster.format_level === 2);
+  await load.goesOn();
+  await load.finish();
+  await expectAll(load.publisher, all);
+});
+
+story("MQTT's state survives an upgrade, and the way back", async () => {
+  const { peers } = await startOld(previous, 0, MQTT_FLAGS);
+  for (const [name, program] of Object.entries({ up: dunlind, back: previous.dunlind })) {
+    await makeMqttState(peers[0], name);
+    for (const peer of peers) {
+      await replace(peer, program);
+      await whole(peers);
+      await readItsFiles(peer);
+    }
+    await expectMqttState(peers[1], name);
+  }
+});
+
 for (const olds of [1, 2])
-  story(`${olds} old and ${3 - olds} new peers found a cluster, and change its voters`, async () => {
+  storyWithEach(`${olds} old and ${3 - olds} new peers found a cluster, and change its voters`, async (old) => {
     const { peers } = await planCluster(3, 4, { extra: ['--set', 'store.max_message_size=1MiB'] });
     const [n1, n2, n3, n4] = peers;
-    for (const peer of olds === 1 ? [n1, n4] : [n1, n2]) peer.program = previous.dunlind;
+    for (const peer of olds === 1 ? [n1, n4] : [n1, n2]) peer.program = old.dunlind;
     await startAll(peers);
-    assert.equal((await n3.status()).cluster.format_level, 1);
+    assert.equal((await n3.status()).cluster.format_level, old.level);
     const load = await startLoad(peers);
     for (const [i, peer] of [n1, n3].entries()) {
       await call(peer, 'publish', { channel: 'large', data: 'x'.repeat(100_000), version: i + 1 });
@@ -201,48 +242,50 @@ for (const olds of [1, 2])
     await load.finish();
   });
 
-story('the commands of the manual work before and after an upgrade without directories', async () => {
+storyWithEach('the commands of the manual work before and after an upgrade without directories', async (old) => {
   const cluster = await new Cluster({ config: CONFIG }).plan();
   const { peers } = cluster;
-  for (const peer of peers) peer.program = previous.dunlind;
+  for (const peer of peers) peer.program = old.dunlind;
   await cluster.start();
   const load = await startLoad(peers);
   const printed = () => followManual('run/upgrading.md', 'Versions and upgrades', peers);
-  await expectVersions(peers);
-  assert.ok((await printed()).includes(OLD));
+  await expectVersions(old, peers);
+  assert.ok((await printed()).includes(old.version));
   for (const peer of peers) await step(peers, load, peer, dunlind);
-  await expectVersions(peers);
-  assert.ok(!(await printed()).includes(OLD));
+  await expectVersions(old, peers);
+  assert.ok(!(await printed()).includes(old.version));
   await load.finish();
 });
 
-story('replication uses AES between new peers, and the older cipher beside the previous release', async () => {
+storyWithEach('replication uses AES where both peers know it, and otherwise the older cipher', async (old) => {
   const keyFile = `${scratchDir()}/cluster.key`;
   writeFileSync(keyFile, (await run(dunlin, ['keygen']).exited).stdout, { mode: 0o600 });
   const cluster = await new Cluster({ config: CONFIG, edges: 1, extra: ['--set', `cluster.key_file=${keyFile}`] }).plan();
   const { all, peers: [n1, n2, n3], edges: [e1] } = cluster;
-  for (const peer of [n2, n3, e1]) peer.program = previous.dunlind;
+  for (const peer of [n2, n3, e1]) peer.program = old.dunlind;
   await cluster.start(60_000);
   const load = await startLoad(all);
   const sent = async (cipher) =>
     Number(new RegExp(`^dunlin_link_sent_${cipher}_packets_total (\\d+)$`, 'm').exec(await n1.metrics())[1]);
   await load.goesOn();
-  await until('n1 counts its packets', 20_000, async () => (await sent('chacha')) > 0);
-  if (OLD === '0.3.0') assert.equal(await sent('aes'), 0);
+  const best = / aes /.test(readFileSync('/proc/cpuinfo', 'utf8')) ? 'aes' : 'chacha';
+  const uses = (cipher) => until(`n1 uses ${cipher}`, 20_000, async () => (await sent(cipher)) > 0);
+  await uses(old === levelOne ? 'chacha' : best);
+  if (old === levelOne) assert.equal(await sent('aes'), 0);
   await step(all, load, n2, dunlind);
-  if (/ aes /.test(readFileSync('/proc/cpuinfo', 'utf8'))) await until('n1 uses AES', 20_000, async () => (await sent('aes')) > 0);
-  await step(all, load, n2, previous.dunlind, { kill: true });
+  await uses(best);
+  await step(all, load, n2, old.dunlind, { kill: true });
   await load.finish();
   for (const { log } of all) assert.doesNotMatch(log.join('\n'), / (seal_refused|packet_malformed) /);
 });
 
-story('calls for a user or a session reach the clients of both releases', async () => {
+storyWithEach('calls for a user or a session reach the clients of both releases', async (earlier) => {
   const secret = 'the secret of the tokens';
   const options = { headers: { 'X-API-Key': 'the key of the API' } };
   const config = `api: {key: the key of the API}\ntoken: {hmac_secret: ${secret}}\nnamespaces: [{name: ""}]\n`;
   const cluster = await new Cluster({ config }).plan();
   const [old, current] = cluster.peers;
-  old.program = previous.dunlind;
+  old.program = earlier.dunlind;
   await whole((await cluster.start()).peers);
   const connect = { token: jwt(secret, { sub: 'anna' }) };
   const query = encodeURIComponent(JSON.stringify(connect));
@@ -276,8 +319,8 @@ story('a release with packets that nobody here can read is named, and stops no o
   await whole(peers);
 });
 
-story('the previous release restores a backup that this one has taken', async () => {
-  const cluster = await startPrevious(0);
+storyWithEach('the old release restores a backup that this one has taken', async (old) => {
+  const cluster = await startOld(old, 0);
   const [n1] = cluster.peers;
   const file = `${n1.dir}.backup`;
   const store = async (program, ...words) => assert.equal((await run(program, ['store', ...words]).exited).status, 0);
@@ -285,7 +328,7 @@ story('the previous release restores a backup that this one has taken', async ()
   await n1.terminate();
   await cluster.killAll();
   await store(dunlin, 'backup', n1.dir, file);
-  for (const peer of cluster.peers) await store(previous.dunlin, 'restore', peer.dir, file, '--replace');
+  for (const peer of cluster.peers) await store(old.dunlin, 'restore', peer.dir, file, '--replace');
   await cluster.start();
   assert.equal((await call(n1, 'history', { channel: '@iot:a', limit: 9 })).publications.length, 1);
   assert.doesNotMatch(n1.log.join(), /disk_damaged/);

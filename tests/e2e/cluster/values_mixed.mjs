@@ -3,19 +3,19 @@ import assert from 'node:assert/strict';
 import { dunlind } from '../lib/env.mjs';
 import { api, call } from '../lib/http.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
-import { release } from '../lib/previous.mjs';
+import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { replace, whole } from '../lib/upgrade.mjs';
 import { succeeds } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
 
-const previous = release();
+const old = release(RELEASE_0_3);
 
 story('a list needs a new voter, and a removal needs the upgrade', async () => {
   const config = 'client: {insecure: true}\nnamespaces: [{name: p, last_value: true}, {name: "@t", last_value: true}]\n';
   const cluster = await new Cluster({ config, edges: 1 }).plan();
   const { peers, edges: [e1] } = cluster;
   const detailOf = async (peer, method, body) => (await api(peer, method, body)).json().error?.detail;
-  for (const peer of peers) peer.program = previous.dunlind;
+  for (const peer of peers) peer.program = old.dunlind;
   await cluster.start(60_000);
   await call(e1, 'broadcast', { channels: ['p:a', '@t:a'], data: 1 });
   for (const body of [{ channel: 'p:a' }, { prefix: 'p:' }, { prefix: '@t:' }, { pattern: '@t:#' }])

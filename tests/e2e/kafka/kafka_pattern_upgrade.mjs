@@ -4,7 +4,7 @@ import { sdkClient } from '../lib/client.mjs';
 import { dunlind } from '../lib/env.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
-import { release } from '../lib/previous.mjs';
+import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { connected } from '../lib/raw.mjs';
 import { replace, whole } from '../lib/upgrade.mjs';
 import { until } from '../lib/wait.mjs';
@@ -12,7 +12,7 @@ import { Watcher } from '../lib/watcher.mjs';
 
 const SOON = 60_000;
 const WILDCARDS = ['--set', 'namespaces.orders.allow_wildcards=true'];
-const previous = release();
+const old = release(RELEASE_0_3);
 const kafka = await startKafka();
 
 story('a pattern at a new edge waits for a voter that allows it, while a channel loses nothing', async () => {
@@ -24,7 +24,7 @@ namespaces: [{name: orders, kafka_topic: ${topic}, force_recovery: true, history
 `;
   const cluster = await new Cluster({ config, edges: 1 }).plan();
   const { all, peers: voters, edges: [e1] } = cluster;
-  for (const peer of voters) peer.program = previous.dunlind;
+  for (const peer of voters) peer.program = old.dunlind;
   e1.extra = [...e1.extra, ...WILDCARDS];
   await cluster.start(SOON);
 

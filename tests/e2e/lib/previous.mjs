@@ -1,7 +1,7 @@
 // Programs of earlier commits, built from the history of the repository, since no package of them
 // need be at hand. tests/previous_release names the last release: change it at each release.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { binDir } from './env.mjs';
@@ -9,6 +9,9 @@ import { binDir } from './env.mjs';
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
 const commit = readFileSync(join(root, 'tests/previous_release'), 'utf8').trim();
 const SKIPPED = 77;
+
+/** Release 0.3.0 knows only format level 1, so a cluster that it founds has that level. */
+export const RELEASE_0_3 = '456406fb43cfb3ce9c3e112bf5c16a15f5c08f88';
 
 function command(program, args, options = {}) {
   return execFileSync(program, args, { maxBuffer: 64 << 20, stdio: 'pipe', ...options });
@@ -30,16 +33,22 @@ export function build(src, targets) {
     // With relative paths, every clone on this machine finds the same objects in ccache.
     CCACHE_BASEDIR: src,
     CCACHE_NOHASHDIR: '1',
+    CCACHE_DEPEND: '1', // a miss then needs no extra run of the preprocessor
     // Otherwise the build would take the commit of the clone around it for its own.
     GIT_CEILING_DIRECTORIES: dirname(src),
   };
   const options = [
     '-DCMAKE_BUILD_TYPE=Debug',
     '-DCMAKE_C_FLAGS_DEBUG=-O0 -w', // a newer compiler may have new warnings
-    '-DCMAKE_C_STANDARD_LIBRARIES=-fno-lto', // comes last when linking, which ccache cannot skip
   ];
   try {
-    if (!existsSync(out)) command('cmake', ['-S', src, '-B', out, '-G', 'Ninja', ...options], { env });
+    if (!existsSync(out)) {
+      // No option turns off link-time optimisation or the tests, which would both only cost time.
+      const lists = join(src, 'CMakeLists.txt');
+      const text = readFileSync(lists, 'utf8');
+      writeFileSync(lists, text.replace(/-flto(=auto)?/g, '-fno-lto').replace('add_subdirectory(tests)', ''));
+      command('cmake', ['-S', src, '-B', out, '-G', 'Ninja', ...options], { env });
+    }
     command('cmake', ['--build', out, '--target', ...targets], { env });
   } catch (error) {
     throw new Error(`${src} does not build: ${error.stdout}${error.stderr}`);
@@ -59,8 +68,20 @@ function sourcesOf(revision, dir) {
   return src;
 }
 
-/** { dunlind, dunlin, foreign }: the programs of a release, by default the previous one. The packets of `foreign`,
- *  which is only built for that one, have a version that nobody knows. Tests that call this need LOCK previous. */
+/** Gives the packets in @src a version that nobody knows. Only the files that use the version will be compiled again. */
+function changeWireVersion(src) {
+  const wire = join(src, 'cluster/wire.h');
+  const text = readFileSync(wire, 'utf8');
+  const other = text.replace(/\b(WIRE_VERSION\w*) = (\d+)\b(?! <<)/g, '$1 = 9$2');
+  if (other === text) throw new Error(`${wire} has no WIRE_VERSION`);
+  writeFileSync(wire, other);
+  utimesSync(wire, 1, 1);
+  const users = command('grep', ['-rl', '--include=*.c', 'WIRE_VERSION', src], { encoding: 'utf8' });
+  command('touch', users.trim().split('\n'));
+}
+
+/** { dunlind, dunlin, foreign }: the programs of a release, by default the previous one. Nobody can read the packets
+ *  of `foreign`. Tests that call this need LOCK previous. The tests of scripts/test --previous use these files too. */
 export function release(revision = commit) {
   const dir = join(binDir, 'previous', revision);
   const programs = Object.fromEntries(['dunlind', 'dunlin', 'foreign'].map((name) => [name, join(dir, name)]));
@@ -68,14 +89,8 @@ export function release(revision = commit) {
   const src = sourcesOf(revision, dir);
   const out = build(src, ['dunlind', 'dunlin']);
   for (const name of ['dunlind', 'dunlin']) copyFileSync(join(out, name), programs[name]);
-  if (revision === commit) {
-    const wire = join(src, 'cluster/wire.h');
-    const text = readFileSync(wire, 'utf8');
-    const other = text.replace(/\b(WIRE_VERSION\w*) = (\d+)\b(?! <<)/g, '$1 = 9$2');
-    if (other === text) throw new Error(`${wire} has no WIRE_VERSION`);
-    writeFileSync(wire, other);
-    copyFileSync(join(build(src, ['dunlind']), 'dunlind'), programs.foreign);
-  }
+  changeWireVersion(src);
+  copyFileSync(join(build(src, ['dunlind']), 'dunlind'), programs.foreign);
   writeFileSync(join(dir, 'done'), '');
   return programs;
 }

@@ -14,7 +14,7 @@ import { dunlin, dunlinBench, dunlind, full } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { planMqtt } from '../lib/mqtt.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
-import { release } from '../lib/previous.mjs';
+import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { connected } from '../lib/raw.mjs';
 import { reload } from '../lib/reload.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
@@ -305,7 +305,7 @@ provokes(['upgrade_needed'], async (sees) => {
 provokesInFull(['not_upgraded'], async (sees) => {
   const cluster = await new Cluster({ edges: 1, extra: set('store.max_memory=16MiB') }).plan();
   const [n1, n2, n3] = cluster.peers;
-  for (const peer of cluster.all) peer.program = release().dunlind;
+  for (const peer of cluster.all) peer.program = release(RELEASE_0_3).dunlind;
   for (const peer of cluster.peers) useDirectory(peer, 'always');
   await cluster.start();
   const onlyFinding = (peer, codes) =>
