@@ -204,6 +204,7 @@ dun_test(scripts/lint_shell scripts 120 COMMAND ${here}/scripts/lint_shell)
 dun_test(scripts/runs scripts 600 LOAD 2 COMMAND ${here}/scripts/test_runs.py)
 dun_test(scripts/without_apt scripts 120 COMMAND ${here}/scripts/without_apt)
 dun_test(scripts/hunt scripts 120 COMMAND ${here}/scripts/test_hunt.py)
+dun_test(scripts/test_previous scripts 60 COMMAND ${here}/scripts/test_test_previous.py)
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)
 
 # The replication rules under the model checker (tests/model).
