@@ -129,5 +129,5 @@
   meaning: A peer's configuration has [changes that need a restart](../run/configuration.md#changing-a-running-peer).
 - code: not_upgraded
   meaning: >-
-    The cluster still uses the data formats of the previous release, until you run [`dunlin cluster
+    The cluster still uses the data formats of an earlier release, until you run [`dunlin cluster
     upgrade`](../run/upgrading.md).
