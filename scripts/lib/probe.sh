@@ -72,6 +72,7 @@ probe_package() {
     procps) probe_programs pgrep ps ;;
     prometheus) probe_programs prometheus promtool ;;
     protobuf-compiler) probe_programs protoc ;;
+    qemu-system-x86) probe_programs qemu-system-x86_64 ;;
     qemu-user) probe_programs qemu-aarch64 ;;
     ssh) probe_programs ssh sshd ;;
     systemd) probe_programs systemd-analyze ;;
