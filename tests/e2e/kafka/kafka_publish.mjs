@@ -1,8 +1,10 @@
 // Publishes to a real Kafka that is healthy, late, or partly frozen.
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { api, call } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { KafkaPath } from '../lib/kafka_path.mjs';
+import { strictCheck } from '../lib/open_faults.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { until } from '../lib/wait.mjs';
@@ -13,6 +15,7 @@ const [REFUSED, UNKNOWN] = [111, 1000];
 
 const kafka = await startKafka();
 const [events, fast] = [await kafka.createTopic('events'), await kafka.createTopic('fast', { partitions: 4 })];
+const small = await kafka.createTopic('small', { config: { 'max.message.bytes': 1000 } });
 const path = await new KafkaPath().start(kafka.bootstrap);
 const { all: peers } = await startCluster({
   peers: 1,
@@ -24,6 +27,7 @@ kafka: {brokers: [${path.bootstrap}], max_memory: 16MiB, read: ${peer.name === '
 namespaces:
   - {name: events, kafka_topic: ${events}, kafka_direction: both, history_size: 10, history_ttl: 5m}
   - {name: fast, kafka_topic: ${fast}, kafka_direction: out}
+  - {name: small, kafka_topic: ${small}, kafka_direction: out}
   - {name: chat}
 `,
 });
@@ -104,6 +108,27 @@ story('a stopping peer answers the publishes that Kafka has not', async () => {
   await edge.terminate();
   assert.deepEqual(codesOf(await repliesOf(client, 10)), [UNKNOWN]);
   path.open();
+});
+
+story('a record is written once, although its acknowledgement is lost just after the broker has rejected another', async () => {
+  const [peer] = peers;
+  await warmUp(peer, 'small:warm');
+  path.delayAcks();
+  const replies = [];
+  for (const [channel, data] of [['small:a', randomBytes(2000).toString('hex')], ['events:beside', 1]]) {
+    const before = path.delayedAcks;
+    replies.push(ask(peer, 'publish', { channel, data }));
+    await until('the broker replies', SOON, () => path.delayedAcks > before);
+  }
+  path.passOne();
+  assert.ok((await replies[0]).error);
+  path.cut();
+  path.open();
+  await replies[1];
+  await warmUp(peer, 'events:warm');
+  const copies = (await kafka.consume(events)).filter(({ key }) => key === 'beside').length;
+  assert.ok(copies > 0);
+  strictCheck('e2e/kafka_publish/rejected_neighbour', () => assert.equal(copies, 1, `${copies} copies`));
 });
 
 /** Returns a key for each broker. Every partition of @topic has only one replica. */

@@ -59,6 +59,14 @@ export class KafkaPath {
     this.#state = 'late';
   }
 
+  /** The number of acknowledgements that delayAcks() has held back so far. */
+  delayedAcks = 0;
+
+  /** Passes on the oldest frame that waits. */
+  passOne() {
+    this.#held.shift()();
+  }
+
   open() {
     this.#state = 'open';
     for (const send of this.#held.splice(0)) send();
@@ -92,6 +100,7 @@ export class KafkaPath {
       const at = asked.get(id) === METADATA ? response.indexOf(addressBytes(host, port)) : -1;
       if (at >= 0) addressBytes(host, this.port).copy(response, at);
       late = this.#state === 'late' && (late || asked.get(id) === PRODUCE);
+      if (late && asked.get(id) === PRODUCE) this.delayedAcks++;
       asked.delete(id);
       if (late) this.#held.push(() => peer.write(response));
       else peer.write(response);
