@@ -75,7 +75,7 @@ static void each_frame_has_its_fields_in_the_released_order(void **state)
             dun_buf_printf(&text, is_text ? " %c" : " %02x", b.data[i]);
         }
         dun_buf_byte(&text, 0);
-        assert_string_equal(text.data + 1, want[f.type]);
+        assert_string_equal((const char *)text.data + 1, want[f.type]);
         assert_int_equal(read_frame(dun_buf_view(&b), &back), DUN_OK);
         edge_write_frame(&again, &back);
         assert_true(dun_slice_eq(dun_buf_view(&again), dun_buf_view(&b)));
