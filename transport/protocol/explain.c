@@ -105,6 +105,8 @@ const char *explain_publish_error(dun_err e)
     if (e == DUN_E_STATE_FULL)
         return "the last values fill store.state_memory; raise it, or delete "
                "values with values_remove";
+    if (e == DUN_E_OVERLOADED)
+        return "overloaded, try again; if the channel goes to Kafka, a broker may be down";
     if (e == DUN_E_NAME) return "a publish needs the name of one channel, without + or #";
     if (e == DUN_E_TOO_BIG) return "the message is over a size limit of the server or of Kafka";
     if (e == DUN_E_MALFORMED) return PROTO_NO_JSON_TEXT;

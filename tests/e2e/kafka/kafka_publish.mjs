@@ -80,7 +80,10 @@ async function publishWhileLate(peer) {
   assert.deepEqual(codesOf((await repliesOf(client, FLOOD + 1)).slice(1)), [UNKNOWN]);
   assert.deepEqual(codesOf([await first, ...(await broadcast).result.responses, (await batch).replies[0]]), [UNKNOWN]);
   assert.equal((await ask(peer, 'publish', keyed(peer))).error.code, UNKNOWN);
-  assert.equal((await ask(peer, 'publish', { channel: 'events:refused', data: 1 })).error.code, REFUSED);
+  const { error } = await ask(peer, 'publish', { channel: 'events:refused', data: 1 });
+  assert.equal(error.code, REFUSED);
+  assert.match(JSON.stringify(error), /Kafka/);
+  assert.ok((await metric(peer, 'sending')) > FLOOD);
   client.close();
 }
 

@@ -75,7 +75,8 @@ struct unread {
 struct life {
     struct kafka_client client; /* rk NULL: closed. Only the thread opens and closes it. */
     struct producer *p;
-    uint32_t in_flight;            /* publishes without an answer */
+    uint32_t in_flight; /* publishes without an answer */
+    uint32_t overdue_count;
     struct dun_list sent, overdue; /* flights that librdkafka has yet to report, oldest first */
     uint64_t until_ms; /* of an old one: then it is closed, with whatever is in flight */
 };
@@ -238,6 +239,8 @@ static void report(struct producer *p, int code, const char *topic)
     const char *why = rd_kafka_err2str((rd_kafka_resp_err_t)code);
     uint64_t count = 0, now = dun_clock_mono_ms();
     if (f == FAULT_NONE) return;
+    if (code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT && p->has_deadlines)
+        why = "timed out; publishes with error 1000 may still arrive, and new ones are refused";
     pthread_mutex_lock(&p->lock);
     p->unlogged[f]++;
     bool due = dun_log_due(&p->fault_logs[f], now, FAULT_LOG_MS);
@@ -380,6 +383,7 @@ static void end_flight(struct producer *p, struct flight *f, struct kafka_reply 
 {
     pthread_mutex_lock(&p->lock);
     if (f->has_id) note_outcome(p, f, &reply);
+    f->life->overdue_count -= f->slot.overdue;
     dun_list_remove(&f->in_list);
     kafka_window_remove(&p->window, &f->slot);
     pthread_mutex_unlock(&p->lock);
@@ -397,6 +401,7 @@ static void answer_overdue(struct producer *p, struct life *l)
         kafka_window_set_overdue(&p->window, &f->slot);
         dun_list_remove(&f->in_list);
         dun_list_append(&l->overdue, &f->in_list);
+        l->overdue_count++;
         pthread_mutex_unlock(&p->lock);
         report(p, cause(&l->client, RD_KAFKA_RESP_ERR__MSG_TIMED_OUT), f->slot.topic->name);
         answer(p, f, (struct kafka_reply){.err = DUN_E_TIMEOUT});
@@ -664,17 +669,24 @@ static void begin_life(struct producer *p, bool purges, uint64_t settle_ms)
     pthread_mutex_unlock(&p->lock);
 }
 
+static void log_purge(struct producer *p, const char *because)
+{
+    const struct life *l = &p->lives[p->now];
+    const struct flight *f = oldest_flight(p, &l->overdue, 0);
+    if (f == NULL) return;
+    dun_log(p->log, DUN_LOG_WARN,
+            "kafka_publishes_purged topic=%s count=%u why=\"publishes that got error 1000 are no "
+            "longer retried, because %s\" remedy=\"%s\"",
+            f->slot.topic->name, l->overdue_count, because, fault_remedy(FAULT_LATE));
+}
+
 static void purge_overdue(struct producer *p)
 {
     const struct flight *f = oldest_flight(p, &p->lives[p->now].overdue, p->purge_ms);
     uint64_t now = dun_clock_mono_ms();
     if (f == NULL || now < p->next_purge_ms) return;
     p->next_purge_ms = now + RENEW_MS_MAX;
-    dun_log(
-        p->log, DUN_LOG_WARN,
-        "kafka_publishes_purged topic=%s why=\"Kafka has not acknowledged a record for %llu s, so "
-        "the publishes that got error 1000 are no longer retried\" remedy=\"%s\"",
-        f->slot.topic->name, (unsigned long long)p->purge_ms / 1000, fault_remedy(FAULT_LATE));
+    log_purge(p, "Kafka has been silent for too long");
     begin_life(p, true, HANDOVER_MS);
 }
 
@@ -726,6 +738,7 @@ static void *run(void *arg)
         purge_overdue(p);
     }
     settle(p, SETTLE_MS);
+    log_purge(p, "this peer stops");
     /* This also takes the records that have no partition yet, so the partitioner is done. */
     for (uint8_t i = 0; i < LIVES; i++)
         if (p->lives[i].client.rk != NULL)
@@ -838,7 +851,8 @@ void producer_status(struct producer *p, struct kafka_status *out)
     uint64_t now = dun_clock_mono_ms();
     pthread_mutex_lock(&p->lock);
     if (!p->reads) status_of_client(&p->lives[p->now].client, out);
-    out->out_queue = p->lives[0].in_flight + p->lives[1].in_flight;
+    out->out_queue = p->lives[0].in_flight + p->lives[1].in_flight + p->lives[0].overdue_count +
+                     p->lives[1].overdue_count;
     out->out_bytes = p->window.bytes;
     out->out_sent = p->sent;
     out->out_failed = p->failed;
