@@ -1,6 +1,7 @@
 # Three machines that are one cluster, and more for those who want them: `vagrant up [node4|edge1|edge2|lb]`.
 # deploy/vagrant/README.md has a tour, and what to do when something fails. What may differ from host to host is a variable:
-box = ENV.fetch("DUNLIN_BOX", "debian/bookworm64")           # any Debian 12
+box = ENV["DUNLIN_BOX"]                                      # any Debian 12
+box_url = ENV["DUNLIN_BOX_URL"]                              # where to get the box, if it is not installed
 memory = ENV.fetch("DUNLIN_MEMORY", "512").to_i              # MB of each machine
 timeout = ENV.fetch("DUNLIN_TIMEOUT", "300").to_i            # seconds that one may take to boot
 sync = ENV.fetch("DUNLIN_SYNC", "rsync")                     # how folders get there; a Windows host may lack rsync
@@ -25,15 +26,45 @@ unless File.size?(key_file)
   make_durable.call(key_file)
 end
 
+# Vagrant itself may be an emulated amd64 program on a Mac or on Windows, so Ruby's own platform does not count.
+require "etc"
+processor = [*Etc.uname.values_at(:machine, :version), ENV["PROCESSOR_IDENTIFIER"]].join(" ")
+architecture = processor.match?(/aarch64|arm64|armv8/i) ? "arm64" : "amd64"
+box_file = ->(provider) { File.expand_path("build/box/dunlin-debian12-#{architecture}.#{provider}.box", __dir__) }
+
+# Debian's box is used where it is installed. It is never downloaded, because its only source is HashiCorp's registry.
+has_debian_box = lambda do |provider|
+  Dir.glob("boxes/debian-VAGRANTSLASH-bookworm64/**/#{provider}/metadata.json", base: Vagrant.user_data_path).any?
+end
+
 Vagrant.configure("2") do |config|
-  config.vm.box = box
+  config.vm.box = box || "debian/bookworm64"
+  config.vm.box_url = box_url if box_url
+  config.vm.box_check_update = false unless box
   config.vm.boot_timeout = timeout
+  config.ssh.connect_timeout = 60 if timeout > 300 # A machine that boots slowly is also slow to accept a login.
   config.vm.synced_folder ".", "/vagrant", type: sync, rsync__exclude: [".git/", "/build/", "node_modules/"]
   config.vm.synced_folder packages, "/packages", type: sync, create: true
   %w[virtualbox libvirt].each do |name|
-    config.vm.provider(name) do |provider|
+    config.vm.provider(name) do |provider, override|
       provider.memory = memory
       provider.cpus = 1
+      next if box || has_debian_box.call(name)
+      override.vm.box = "dunlin-debian12"
+      override.vm.box_url = box_file.call(name) if !box_url && File.file?(box_file.call(name))
+    end
+  end
+
+  # Only a new machine needs a box, so all other commands work without one.
+  config.trigger.before :up do |trigger|
+    trigger.ruby do |_, machine|
+      next if box || machine.id || machine.box || machine.config.vm.box_url
+      raise Class.new(Vagrant::Errors::VagrantError) { error_message(<<~TEXT) }
+        There is no box for #{machine.provider_name} on #{architecture}. Make it, and run `vagrant up` again:
+          on Debian:  sudo scripts/box
+          elsewhere:  docker run --rm -v "${PWD}:/src" debian:12 bash /src/scripts/box
+        That makes boxes for libvirt and VirtualBox. For another box of Debian 12, set DUNLIN_BOX or DUNLIN_BOX_URL.
+      TEXT
     end
   end
 

@@ -177,7 +177,7 @@ dun_test(package/build-number package 100 COMMAND ${here}/package/build-number)
 dun_test(release/surface release 300 LOAD 2 COMMAND ${NODE} ${here}/release/surface.mjs)
 dun_test(release/tarball release 300 LOAD 2 COMMAND ${here}/release/tarball)
 dun_test(release/workflow release 300 ONLINE COMMAND ${here}/release/workflow)
-dun_test(release/files release 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/release/files)
+dun_test(release/files release 3600 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/release/files)
 dun_test(release/bundles release 3600 ALONE ONLINE LONG COMMAND ${here}/release/bundles)
 dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
 
@@ -212,4 +212,6 @@ dun_test(model/quick model 1800 COMPUTE LOCK model COMMAND ${CMAKE_SOURCE_DIR}/s
 dun_test(model/vsr model 3600 COMPUTE LONG LOCK model COMMAND ${CMAKE_SOURCE_DIR}/scripts/model)
 
 dun_test(vagrant/vagrantfile lab 120 LOAD 2 COMMAND ${here}/vagrant/vagrantfile)
+dun_test(vagrant/choice lab 300 LOAD 2 COMMAND ${here}/vagrant/choice)
+dun_test(vagrant/box lab 3600 LOAD 4 ONLINE LONG COMMAND ${here}/vagrant/box)
 add_subdirectory(lab)

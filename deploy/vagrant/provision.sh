@@ -41,6 +41,9 @@ peer() {
     install_packages --reinstall --allow-downgrades /packages/*.deb
     install_packages --no-upgrade dnsmasq
     install -m 644 $deploy/vagrant/dnsmasq.conf /etc/dnsmasq.d/dunlin.conf
+    # Each box has its own kind of resolver, and none asks this dnsmasq, but all read /etc/hosts.
+    grep -qwF dunlin.test /etc/hosts ||
+        sed -n 's/^host-record=\(.*\),\(.*\)/\2 \1/p' $deploy/vagrant/dnsmasq.conf >>/etc/hosts
     systemctl restart dnsmasq
     cat "$deploy/vagrant/$HOSTNAME.yaml" $deploy/vagrant/mqtt.part |
         install -m 640 -g dunlin /dev/stdin /etc/dunlin/dunlin.yaml

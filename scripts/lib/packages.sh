@@ -36,8 +36,8 @@ packages_image=(
     buildah busybox chromium dnsmasq-base docker-compose iproute2 mosquitto-clients openssl python3-yaml runc socat
 )
 
-# For the other tests in tests/platform, and for the image built from source.
-packages_platform=(debootstrap debian-archive-keyring qemu-user)
+# For the other tests in tests/platform and tests/vagrant, and for the image built from source.
+packages_platform=(debootstrap debian-archive-keyring qemu-system-x86 qemu-user)
 [[ $(uname -m) == aarch64 ]] || packages_platform+=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross)
 
 # For scripts/test --unit, beyond packages_develop.
