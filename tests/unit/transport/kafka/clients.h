@@ -59,6 +59,15 @@ void rd_kafka_conf_set_throttle_cb(rd_kafka_conf_t *conf, clients_throttle_fn *t
     real(conf, throttle_cb);
 }
 
+/* The mock cluster names no controller, to which a newer librdkafka sends the request for topic ids. */
+rd_kafka_AdminOptions_t *rd_kafka_AdminOptions_new(rd_kafka_t *rk, rd_kafka_admin_op_t for_api)
+{
+    CLIENTS_REAL(rd_kafka_AdminOptions_new);
+    rd_kafka_AdminOptions_t *options = real(rk, for_api);
+    rd_kafka_AdminOptions_set_broker(options, 1, NULL, 0);
+    return options;
+}
+
 /* The mock cluster has no quotas, so this tells every client what a broker would. */
 static inline void clients_throttle(int32_t broker, int ms)
 {

@@ -321,6 +321,8 @@ int main(void)
     };
     rd_kafka_t *rk = rd_kafka_new(RD_KAFKA_PRODUCER, rd_kafka_conf_new(), why, sizeof why);
     cluster = rd_kafka_mock_cluster_new(rk, 3);
+    /* From version 12 on, the mock of librdkafka 2.8 crashes at a fetch from a partition without a leader. */
+    rd_kafka_mock_set_apiversion(cluster, FETCH, 0, 11);
     broker.addresses = rd_kafka_mock_cluster_bootstraps(cluster);
     broker.rk = broker_producer(&broker, NULL);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
