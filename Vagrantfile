@@ -42,6 +42,8 @@ Vagrant.configure("2") do |config|
   config.vm.box_url = box_url if box_url
   config.vm.box_check_update = false unless box
   config.vm.boot_timeout = timeout
+  # Even with --force, vagrant-libvirt first asks the machine to shut down, and waits this long before it cuts the power.
+  config.vm.graceful_halt_timeout = 0 if ARGV.include?("halt") && (ARGV & %w[-f --force]).any?
   config.ssh.connect_timeout = 60 if timeout > 300 # A machine that boots slowly is also slow to accept a login.
   config.vm.synced_folder ".", "/vagrant", type: sync, rsync__exclude: [".git/", "/build/", "node_modules/"]
   config.vm.synced_folder packages, "/packages", type: sync, create: true
