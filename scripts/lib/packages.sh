@@ -55,7 +55,7 @@ packages_have_apt || packages_first+=(prometheus) # with apt, packages_prometheu
 # For the second tier. gcc brings its own sanitizer runtimes; clang's are for fuzzing and a second opinion.
 packages_test=(
     "${packages_first[@]}"
-    clang libclang-rt-14-dev gcovr spin
+    clang libclang-rt-dev gcovr spin
     libhttp-parser-dev # the releases that the upgrade tests build know no llhttp
     netcat-openbsd nftables nginx
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
