@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "cluster/swim/swim_internal.h"
+#include "tests/lib/text.h"
 #include "tests/unit/transport/loop/blocking_client.h"
 #include "tests/unit/transport/loop/no_link.h"
 #include "transport/codec/ws.h"
@@ -203,11 +204,9 @@ static void pipelined_requests_beyond_the_output_bound_are_all_answered(void **s
                           "{\"channel\":\"a\",\"data\":1}");
         say(fd, ask.data, ask.len); /* the sockets take a round, though nobody reads */
         char last[32];
-        uint32_t count = 0;
         snprintf(last, sizeof last, "{\"result\":{\"offset\":%d", r);
         assert_true(hear_until(fd, &got, last));
-        for (const char *at = (const char *)got.data; (at = strstr(at, "HTTP/1.1 200")); at++)
-            count++;
+        uint32_t count = text_count((const char *)got.data, "HTTP/1.1 200");
         assert_true(count >= (uint32_t)(r * (PAGES + 1)));
     }
     assert_true(got.len > 2 * SESSION_OUT_MAX);

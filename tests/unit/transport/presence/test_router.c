@@ -2,6 +2,7 @@
  * each, on a network that is a queue. What a peer receives may pass a narrow or long link. */
 #include "../hub_fixture.h"
 
+#include "tests/lib/text.h"
 #include "transport/hub/bus/router.h"
 #include "transport/presence/census.h"
 #include "transport/presence/state.h"
@@ -273,14 +274,6 @@ static const char *api(uint32_t peer, const char *method, const char *body)
     return reply;
 }
 
-static uint32_t times(const char *text, const char *part)
-{
-    uint32_t n = 0;
-    for (; (text = strstr(text, part)) != NULL; text++)
-        n++;
-    return n;
-}
-
 /* What @peer has received since the last call. */
 static uint64_t received(uint32_t peer)
 {
@@ -297,9 +290,10 @@ static void every_peer_gets_the_answers_of_all(void **state)
     for (uint32_t at = 0; at < PEERS; at += V0) {
         fx_has(api(at, "presence_stats", "{\"channel\":\"who:x\"}"), "{\"num_clients\":17,");
         fx_has(api(at, "presence_stats", "{\"channel\":\"who:fed\"}"), "{\"num_clients\":16,");
-        assert_int_equal(times(api(at, "presence", "{\"channel\":\"who:x\"}"), "\"client\":"), 17);
+        assert_int_equal(text_count(api(at, "presence", "{\"channel\":\"who:x\"}"), "\"client\":"),
+                         17);
         fx_has(api(at, "channels", "{}"), "\"who:fed\":{\"num_clients\":16},\"who:x\":{\"num_c");
-        assert_int_equal(times(api(at, "info", "{}"), "\"num_clients\":1,"), PEERS);
+        assert_int_equal(text_count(api(at, "info", "{}"), "\"num_clients\":1,"), PEERS);
     }
 }
 
@@ -313,8 +307,8 @@ static void an_edge_without_the_channel_hears_nothing_of_it(void **state)
     subscriber(1, "who:x");
     subscriber(3, "who:x"); /* at the voter of the first */
     fx_has(api(1, "presence_stats", "{\"channel\":\"who:x\"}"), "{\"num_clients\":4,");
-    assert_int_equal(times(fx_text(a), "\"join\""), 2);
-    assert_int_equal(times(fx_text(b), "\"join\""), 2);
+    assert_int_equal(text_count(fx_text(a), "\"join\""), 2);
+    assert_int_equal(text_count(fx_text(b), "\"join\""), 2);
     run(5000); /* nor of the census */
     for (uint32_t i = 4; i < EDGES; i++)
         assert_int_equal(received(i), 0);
@@ -340,7 +334,7 @@ static void a_long_list_reaches_an_edge_in_pieces(void **state)
     (void)state;
     for (uint32_t i = 0; i < 900; i++)
         subscriber(i % PEERS, "seen:x");
-    assert_int_equal(times(api(7, "connections", "{}"), "\"num_channels\":1"), 900);
+    assert_int_equal(text_count(api(7, "connections", "{}"), "\"num_channels\":1"), 900);
 }
 
 static void an_edge_between_two_voters_is_waited_for(void **state)
@@ -425,12 +419,13 @@ static void clients_leave_when_their_edge_dies_not_when_it_moves(void **state)
     run(4000);
     attach(0, V0 + 1);
     run(15000);
-    assert_int_equal(times(fx_text(at_edge), "who:x") + times(fx_text(at_voter), "who:x"), 0);
+    assert_int_equal(text_count(fx_text(at_edge), "who:x") + text_count(fx_text(at_voter), "who:x"),
+                     0);
     w.peers[0].dead = true;
     declare_dead(0);
     run(4000);
-    assert_int_equal(times(fx_text(at_edge), "\"leave\""), 1);
-    assert_int_equal(times(fx_text(at_voter), "\"leave\""), 1);
+    assert_int_equal(text_count(fx_text(at_edge), "\"leave\""), 1);
+    assert_int_equal(text_count(fx_text(at_voter), "\"leave\""), 1);
 }
 
 static void a_new_keeper_repeats_no_joins(void **state)
@@ -445,11 +440,11 @@ static void a_new_keeper_repeats_no_joins(void **state)
     w.peers[V0].dead = false;
     attach(0, V0);
     run(6000);
-    assert_int_equal(times(fx_text(c), "who:x"), 0);
+    assert_int_equal(text_count(fx_text(c), "who:x"), 0);
     w.peers[1].dead = true;
     declare_dead(1);
     run(4000);
-    assert_int_equal(times(fx_text(c), "\"leave\""), 1);
+    assert_int_equal(text_count(fx_text(c), "\"leave\""), 1);
 }
 
 static void messages_by_name_and_reports_reach_whom_they_should(void **state)
@@ -519,7 +514,7 @@ static const char *await_reply(struct fx_client *call)
 static void assert_whole_list(struct fx_client *call)
 {
     const char *reply = await_reply(call);
-    assert_int_equal(times(reply, "\"client\":"), BULKY);
+    assert_int_equal(text_count(reply, "\"client\":"), BULKY);
     assert_null(strstr(reply, "partial"));
 }
 
@@ -545,8 +540,10 @@ static void a_list_of_channels_is_refused_only_beyond_its_limit(void **state)
     enum { FITTING = 15000, MORE = 1000 };
     subscribe_to_many(V0, 0, FITTING);
     subscribe_to_many(V0 + 1, 0, MORE);
-    assert_int_equal(times(await_reply(api_send(0, "channels", "{}")), "num_clients"), FITTING);
-    assert_int_equal(times(await_reply(api_send(V0, "channels", "{}")), "num_clients"), FITTING);
+    assert_int_equal(text_count(await_reply(api_send(0, "channels", "{}")), "num_clients"),
+                     FITTING);
+    assert_int_equal(text_count(await_reply(api_send(V0, "channels", "{}")), "num_clients"),
+                     FITTING);
     subscribe_to_many(V0 + 1, FITTING, MORE);
     run(2000);
     fx_has(await_reply(api_send(V0, "channels", "{}")), "the list is over 4 MiB");
@@ -654,7 +651,7 @@ static void a_census_larger_than_the_queues_is_repaired(void **state)
     attach(1, V0 + 1);
     for (uint32_t ms = 0; ms < 12000; ms += 100)
         run(100);
-    assert_int_equal(times(fx_text(watcher), "\"join\""), FACTS / 100);
+    assert_int_equal(text_count(fx_text(watcher), "\"join\""), FACTS / 100);
     assert_int_equal(w.overflows, 0);
     for (uint32_t i = 0; i < FACTS; i++)
         census_remove(h, &facts[i]);
@@ -670,7 +667,7 @@ static void assert_partial(bool want)
                                  api_send(V0, "presence", "{\"channel\":\"seen:x\"}"),
                                  api_send(0, "presence", "{\"channel\":\"seen:x\"}")};
     for (size_t i = 0; i < DUN_COUNT(calls); i++)
-        assert_int_equal(times(await_reply(calls[i]), "\"partial\":true"), want);
+        assert_int_equal(text_count(await_reply(calls[i]), "\"partial\":true"), want);
     run(LINGER_MS);
 }
 
