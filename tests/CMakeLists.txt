@@ -26,6 +26,11 @@ check_linker_flag(C -fuse-ld=gold DUN_HAVE_GOLD)
 # tests/unit mirrors the tree: tests/unit/<folder>/test_<file>.c, each its own program.
 function(dun_unit_tests dir)
   file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${dir}/test_*.c)
+  # A test spends its time in the libraries. Optimising its own file takes longer than running it.
+  set_property(SOURCE ${tests} PROPERTY COMPILE_OPTIONS -Og)
+  if(DUN_SANITIZE MATCHES "undefined") # Its checks hide the ranges of numbers from GCC. The release build warns.
+    set_property(SOURCE ${tests} APPEND PROPERTY COMPILE_OPTIONS $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
+  endif()
   set(load 2)
   if(dir MATCHES "^transport/(loop|link|client)") # these mostly wait for sockets and timers
     set(load 1)
@@ -39,7 +44,7 @@ function(dun_unit_tests dir)
     set(target "unit_${folder}_${stem}")
     add_executable(${target} ${test})
     target_link_libraries(${target} ${ARGN} PkgConfig::CMOCKA)
-    if(DUN_HAVE_GOLD AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND dir MATCHES "${one_thread}")
+    if(DUN_HAVE_GOLD AND NOT DUN_COVERAGE AND dir MATCHES "${one_thread}")
       target_link_options(${target} PRIVATE -fuse-ld=gold)
     endif()
     set(options LOAD ${load})
