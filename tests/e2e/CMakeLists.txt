@@ -241,7 +241,7 @@ dun_e2e_test(drain 900 LOAD 4 MEASURES FULL asan tsan)
 dun_e2e_test(values_mixed 900 LONG LOCK previous)
 dun_e2e_test(drain_mixed 900 LONG LOCK previous)
 dun_e2e_test(can_stop 300 FULL asan tsan)
-dun_e2e_test(verdict 900 LOCK previous) # its full form runs release 0.3.0
+dun_e2e_test(verdict 900 MEASURES LOCK previous) # its full form runs release 0.3.0, and has to overload an edge
 dun_e2e_test(rolling_script 600 LOAD 2)
 dun_e2e_test(mixed 1800 LOAD 4 LOCK previous) # builds the previous release and 0.3.0
 dun_e2e_test(upgrade_chain 1200 LOAD 4 LONG LOCK previous) # and all before it
@@ -264,7 +264,7 @@ dun_e2e_test(sdks 400 LOAD 4)
 dun_e2e_test(client_recovery 200)
 dun_e2e_test(client_name 300)
 dun_e2e_test(client_fallback 400 LOAD 2)
-dun_e2e_test(comeback 900 LOAD 2)
+dun_e2e_test(comeback 900 LOAD 2 MEASURES) # at its full size, eight busy clients share one thread
 dun_e2e_test(examples 200 LOAD 2)
 dun_e2e_test(example_pages 300 LOAD 2)
 dun_e2e_test(example_mqtt 300 LOAD 2)
@@ -305,7 +305,7 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_ipv6 400 LOAD 2 LONG)
   dun_e2e_test(kafka_topics 900 LOAD 3 FULL asan)
   dun_e2e_test(kafka_edges 600 LOAD 3 FULL asan)
-  dun_e2e_test(kafka_patterns 900 LOAD 3 FULL asan)
+  dun_e2e_test(kafka_patterns 900 LOAD 3 MEASURES FULL asan)
   dun_e2e_test(example_prices 400 LOAD 4 LONG)
   dun_e2e_test(prometheus 1200 LOAD 2 LONG) # waits as long as the alerts do
   dun_e2e_test(soak 600 LOAD 2 LONG) # idles for a minute; scripts/soak takes any time
