@@ -65,7 +65,8 @@ Vagrant.configure("2") do |config|
         There is no box for #{machine.provider_name} on #{architecture}. Make it, and run `vagrant up` again:
           on Debian:  sudo scripts/box
           elsewhere:  docker run --rm -v "${PWD}:/src" debian:12 bash /src/scripts/box
-        That makes boxes for libvirt and VirtualBox. For another box of Debian 12, set DUNLIN_BOX or DUNLIN_BOX_URL.
+        That makes boxes for libvirt and VirtualBox. For a release's box, set DUNLIN_BOX_URL to its path.
+        For another box of Debian 12, set DUNLIN_BOX.
       TEXT
     end
   end
