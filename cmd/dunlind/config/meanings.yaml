@@ -278,8 +278,8 @@
 - key: api.parallel_batches
   meaning: >-
     If `true`, a [batch](../build/http-api.md#several-commands-in-one-request) with `parallel: true` is treated like one
-    with `pipeline: true`. That is faster, but messages to different channels may overtake each other. If `false`, only
-    consecutive publishes to one channel overlap, so the batch keeps its order.
+    with `pipeline: true`. That is faster, but publishes to different channels may run out of order. If `false`, only
+    consecutive publishes to one channel overlap, so the commands run in order.
 - key: token.hmac_secret, token.hmac_secret_file
   meaning: The secret that verifies tokens signed with HS256, HS384 or HS512.
 - key: token.hmac_secret_previous, token.hmac_secret_previous_file
