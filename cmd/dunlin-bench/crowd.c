@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 static const uint8_t MASK[4] = {0, 0, 0, 0}; /* no proxy is in between */
 
@@ -621,6 +622,24 @@ void crowd_count(struct crowd *w)
     w->closes = (struct crowd_codes){0};
 }
 
+/* A name such as localhost has addresses of both families, but a peer may listen on only one. */
+static int listening_family(const struct addrinfo *list)
+{
+    const struct timeval timeout = {.tv_sec = 1};
+    bool has_both = false;
+    for (const struct addrinfo *a = list; a != NULL; a = a->ai_next)
+        has_both |= a->ai_family != list->ai_family;
+    for (const struct addrinfo *a = list; has_both && a != NULL; a = a->ai_next) {
+        int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd < 0) continue;
+        (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+        bool accepted = connect(fd, a->ai_addr, a->ai_addrlen) == 0;
+        (void)close(fd);
+        if (accepted) return a->ai_family;
+    }
+    return list->ai_family;
+}
+
 static bool resolve(struct crowd *w, const struct client_servers *servers)
 {
     for (uint32_t i = 0; i < servers->count; i++) {
@@ -634,8 +653,9 @@ static bool resolve(struct crowd *w, const struct client_servers *servers)
             (void)snprintf(w->error, sizeof w->error, "%.100s: %s", s->url, gai_strerror(rc));
             return false;
         }
+        int family = listening_family(list);
         for (const struct addrinfo *a = list; a != NULL; a = a->ai_next)
-            if (a->ai_family == list->ai_family && to->addr_count < CLIENT_ADDRS_MAX)
+            if (a->ai_family == family && to->addr_count < CLIENT_ADDRS_MAX)
                 memcpy(&to->addrs[to->addr_count++], a->ai_addr, a->ai_addrlen);
         freeaddrinfo(list);
         dun_addr_print(s->host, s->port, to->host, sizeof to->host);
