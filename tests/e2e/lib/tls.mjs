@@ -7,11 +7,8 @@ import { LIBRARY } from '../../chaos/skew.mjs';
 
 const trusted = [];
 const create = tls.createSecureContext;
-tls.createSecureContext = (options) => {
-  const made = create(options);
-  if (options?.ca === undefined) for (const pem of trusted) made.context.addCACert(pem);
-  return made;
-};
+// These replace the system's authorities. To add to those, Debian's Node would read them all for each connection.
+tls.createSecureContext = (options) => create(trusted.length > 0 ? { ...options, ca: options?.ca ?? trusted } : options);
 
 const LOCAL = ['DNS:localhost', 'IP:127.0.0.1'];
 

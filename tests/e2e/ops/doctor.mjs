@@ -63,7 +63,9 @@ story('a healthy cluster, a dead peer, faults in the file', async () => {
     return say(checks, 'contact', 'ok').length === 3 && checks;
   });
   assert.ok(!well.some((c) => c.result === 'fail'), JSON.stringify(well));
-  assert.equal(say(well, 'dns', 'ok').length, 4);
+  // On most hosts localhost is also ::1, where these peers do not listen.
+  const silent = say(well, 'dns', 'warn').filter((t) => /^1 of 2 addresses of localhost do not answer: \[::1\]/.test(t));
+  assert.equal(say(well, 'dns', 'ok').length + silent.length, 4);
   const ports = `gossip ${n2.gossipAddr}, replication ${n2.replicationAddr}, client ${n2.clientAddr}`;
   assert.ok(say(well, 'ports', 'ok').some((t) => t.startsWith(`n2 takes connections at ${ports}`)));
   assert.equal(say(well, 'mtu', 'ok').length, 2);
