@@ -28,7 +28,8 @@ function(dun_unit_tests dir)
   file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${dir}/test_*.c)
   # A test spends its time in the libraries. Optimising its own file takes longer than running it.
   set_property(SOURCE ${tests} PROPERTY COMPILE_OPTIONS -Og)
-  if(DUN_SANITIZE MATCHES "undefined") # Its checks hide the ranges of numbers from GCC. The release build warns.
+  # UBSan hides the ranges of numbers from GCC, which then warns falsely. The release build keeps this warning.
+  if(DUN_SANITIZE MATCHES "undefined")
     set_property(SOURCE ${tests} APPEND PROPERTY COMPILE_OPTIONS $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
   endif()
   set(load 2)

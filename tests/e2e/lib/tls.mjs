@@ -7,7 +7,7 @@ import { LIBRARY } from '../../chaos/skew.mjs';
 
 const trusted = [];
 const create = tls.createSecureContext;
-// These replace the system's authorities. To add to those, Debian's Node would read them all for each connection.
+// Only our own certificates are trusted. Otherwise Debian's Node reads the system's authorities for each connection.
 tls.createSecureContext = (options) => create(trusted.length > 0 ? { ...options, ca: options?.ca ?? trusted } : options);
 
 const LOCAL = ['DNS:localhost', 'IP:127.0.0.1'];

@@ -1,5 +1,6 @@
 // `dunlin doctor` finds what is wrong: in the configuration, between hosts, and on the host itself.
 import assert from 'node:assert/strict';
+import { lookup } from 'node:dns/promises';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, writeFileSync } from 'node:fs';
@@ -65,7 +66,8 @@ story('a healthy cluster, a dead peer, faults in the file', async () => {
   assert.ok(!well.some((c) => c.result === 'fail'), JSON.stringify(well));
   // On most hosts localhost is also ::1, where these peers do not listen.
   const silent = say(well, 'dns', 'warn').filter((t) => /^1 of 2 addresses of localhost do not answer: \[::1\]/.test(t));
-  assert.equal(say(well, 'dns', 'ok').length + silent.length, 4);
+  const hasIPv6 = (await lookup('localhost', { all: true })).some(({ family }) => family === 6);
+  assert.deepEqual([say(well, 'dns', 'ok').length, silent.length], hasIPv6 ? [3, 1] : [4, 0]);
   const ports = `gossip ${n2.gossipAddr}, replication ${n2.replicationAddr}, client ${n2.clientAddr}`;
   assert.ok(say(well, 'ports', 'ok').some((t) => t.startsWith(`n2 takes connections at ${ports}`)));
   assert.equal(say(well, 'mtu', 'ok').length, 2);
