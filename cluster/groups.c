@@ -68,10 +68,9 @@ void groups_check(const struct groups *groups)
     DUN_ASSERT(!groups->has_all || groups->local->state.has_history);
     DUN_ASSERT(groups->foreign != groups->shared.replicas.self);
     DUN_ASSERT(groups->first < groups->count);
-    for (uint32_t g = 0; g < groups->count; g++) {
+    for (uint32_t g = 0; g < groups->count; g++)
         vsr_check(groups->at[g]);
-        store_check(groups->shared.store, g);
-    }
+    store_check_all(groups->shared.store);
 }
 
 void groups_touch_all(struct groups *groups)

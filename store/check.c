@@ -7,6 +7,9 @@
 
 static void check_parked(const struct store_group *g)
 {
+    /* Most groups have parked nothing, and one comparison is much quicker than the loop. */
+    static const unsigned char none[sizeof g->parked];
+    if (memcmp((const unsigned char *)&g->parked, none, sizeof none) == 0) return;
     uint64_t count = 0;
     for (uint32_t i = 0; i < STORE_PARKED_SLOTS; i++) {
         const struct store_parked_slot *slot = &g->parked.slots[i];
@@ -64,7 +67,7 @@ static uint64_t check_channel(const struct store *s, const struct store_group *g
     return bytes;
 }
 
-void store_check(const struct store *s, uint32_t group)
+static void check_group(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
@@ -96,7 +99,11 @@ void store_check(const struct store *s, uint32_t group)
     check_keys(g);
     store_origins_check(g->origins, g->clock_ms);
     store_retention_check(s, group);
+    store_share_check(g);
+}
 
+static void check_totals(const struct store *s)
+{
     struct store_use total = {0};
     for (uint32_t i = 0; i < s->group_count; i++) {
         struct store_use use = store_group_use(&s->groups[i]);
@@ -110,6 +117,19 @@ void store_check(const struct store *s, uint32_t group)
         total.parked_bytes += use.parked_bytes;
     }
     DUN_ASSERT(memcmp(&total, &s->total, sizeof total) == 0);
-    store_share_check(s, g);
+    store_share_check_totals(s);
     store_evict_check(s);
+}
+
+void store_check(const struct store *s, uint32_t group)
+{
+    check_group(s, group);
+    check_totals(s);
+}
+
+void store_check_all(const struct store *s)
+{
+    for (uint32_t group = 0; group < s->group_count; group++)
+        check_group(s, group);
+    check_totals(s);
 }

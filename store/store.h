@@ -262,5 +262,6 @@ struct store_usage {
 };
 void store_usage(const struct store *s, struct store_usage *out);
 void store_check(const struct store *s, uint32_t group);
+void store_check_all(const struct store *s);
 
 #endif

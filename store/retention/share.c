@@ -123,7 +123,7 @@ void store_share_count_in(struct store_group *g, struct store_share_use *totals)
     add_group(g->totals, g, plus);
 }
 
-void store_share_check(const struct store *s, const struct store_group *g)
+void store_share_check(const struct store_group *g)
 {
     struct store_share_use sums[STORE_SHARES] = {0};
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
@@ -135,7 +135,12 @@ void store_share_check(const struct store *s, const struct store_group *g)
     }
     for (size_t ns = 0; ns < STORE_SHARES; ns++)
         DUN_ASSERT(memcmp(&sums[ns], &g->shares[ns].use, sizeof sums[ns]) == 0);
-    for (const struct store_group *other = s->groups; other < s->groups + s->group_count; other++)
-        if (other != g) add_group(sums, other, plus);
+}
+
+void store_share_check_totals(const struct store *s)
+{
+    struct store_share_use sums[STORE_SHARES] = {0};
+    for (uint32_t group = 0; group < s->group_count; group++)
+        add_group(sums, &s->groups[group], plus);
     DUN_ASSERT(memcmp(sums, s->uses, sizeof sums) == 0);
 }

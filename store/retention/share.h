@@ -90,6 +90,7 @@ void store_share_set_value(struct store_group *g, struct store_channel *c, struc
 void store_share_adopt(const struct store *s, struct store_group *g, struct store_channel *c);
 /* From now on @g counts in @totals, by namespace, or nowhere if that is NULL. */
 void store_share_count_in(struct store_group *g, struct store_share_use *totals);
-void store_share_check(const struct store *s, const struct store_group *g);
+void store_share_check(const struct store_group *g);
+void store_share_check_totals(const struct store *s);
 
 #endif
