@@ -1,9 +1,14 @@
 # The simulator compiles the shipping cluster/ and store/ a second time, with the seeded faults
 # of cluster/rules.h and store/rules.h in them (all off unless --mutate names one).
-file(GLOB_RECURSE sim_node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cluster/*.c ${CMAKE_SOURCE_DIR}/store/*.c)
-add_library(dun_sim_node STATIC ${sim_node_sources})
-target_compile_definitions(dun_sim_node PUBLIC DUN_SIM_MUTATIONS)
-target_link_libraries(dun_sim_node PUBLIC dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
+# No test uses those faults under a sanitizer, where compiling is slow.
+if(DUN_SANITIZE)
+  add_library(dun_sim_node ALIAS dun_cluster)
+else()
+  file(GLOB_RECURSE sim_node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cluster/*.c ${CMAKE_SOURCE_DIR}/store/*.c)
+  add_library(dun_sim_node STATIC ${sim_node_sources})
+  target_compile_definitions(dun_sim_node PUBLIC DUN_SIM_MUTATIONS)
+  target_link_libraries(dun_sim_node PUBLIC dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
+endif()
 
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/identity/*.c
      ${CMAKE_CURRENT_SOURCE_DIR}/wan/*.c ${CMAKE_CURRENT_SOURCE_DIR}/voters/*.c

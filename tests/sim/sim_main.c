@@ -55,6 +55,7 @@ static const char usage_text[] =
     "--open: a fault that FILE lists is reported, and fails no seed (tests/sim/open.txt).\n"
     "--json: write the totals and each fault, with the command that replays it, to FILE.\n"
     "--replay runs each seed twice and compares; --find ends well at the first violation.\n"
+    "Only the release build has --mutate.\n"
     "exit status: 0 clean, 1 violation, 64 bad usage\n";
 
 static void print_line(const struct sim *s)
@@ -371,7 +372,7 @@ static bool option(struct settings *set, const char *arg, const char *value)
             if (strcmp(value, mutations[i].name) == 0) {
                 set->mutation = i;
                 dun_mutation = mutations[i].number;
-                return true;
+                return DUN_MUTATE(dun_mutation); /* only the release build has the mutations */
             }
     return false;
 }

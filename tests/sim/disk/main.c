@@ -60,9 +60,11 @@ int main(int argc, char **argv)
         if (option == 'm') dun_mutation = mutation_named(optarg);
         trace |= option == 't';
     }
+    if (dun_mutation != 0 && !DUN_MUTATE(dun_mutation)) option = '?';
     if (option != '?' && optind == argc && count != 0 && dun_mutation >= 0)
         return run_seeds(first, count, trace);
-    (void)fputs("usage: dunlin-sim-disk [--seed FIRST] [--seeds COUNT] [--mutate NAME] [--trace]\n",
+    (void)fputs("usage: dunlin-sim-disk [--seed FIRST] [--seeds COUNT] [--mutate NAME] [--trace]\n"
+                "Only the release build has --mutate.\n",
                 stderr);
     return 64;
 }
