@@ -73,6 +73,10 @@ function(dun_test name label timeout)
   if(NOT ARG_LOAD)
     set(ARG_LOAD 1)
   endif()
+  # The long tests have many peers or much traffic. ThreadSanitizer slows them so much that they would starve each other.
+  if(ARG_LONG AND dun_preset STREQUAL tsan)
+    math(EXPR ARG_LOAD "2 * ${ARG_LOAD}")
+  endif()
   # Such a test can wait for hours for an idle core, so its limit is in processor time.
   if(ARG_COMPUTE)
     list(PREPEND ARG_COMMAND prlimit --cpu=${timeout})
