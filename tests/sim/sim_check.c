@@ -397,9 +397,11 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
     bool seal_step =
         now.sealing != had->sealing || (now.log_view ^ had->log_view) >> VSR_VIEW_NUMBER_BITS != 0;
     if (seal_step && s->o.seal_aim_ppm != 0) sim_change_aim(s, p->index);
+    /* A peer can commit and then leave its view within one step, as a stopping primary does. */
+    bool committed = had->status == VSR_NORMAL && now.commit > had->commit;
     sim_config_check(s, p, group, &now);
     check_life(s, p, group, &now);
-    if (now.status == VSR_NORMAL) {
+    if (now.status == VSR_NORMAL || committed) {
         /* The first operation that commits gives the epoch: the only one without a loss. */
         uint64_t epoch = store_group_epoch(p->store, group);
         if (g->epoch_first == 0) g->epoch_first = epoch;
@@ -408,10 +410,10 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
         if (sim_loss_barred(s) && epoch != 0 && epoch != g->epoch_first)
             sim_fail(s, "%s: group %u has a new epoch %" PRIu64 " after %" PRIu64, p->name, group,
                      epoch, g->epoch_first);
-        if (!p->was_normal[group]) {
-            SIM_TRACE(s, "%s NORMAL group=%u", p->name, group);
-            SIM_COVER(s, RECOVERIES);
-        }
+    }
+    if (now.status == VSR_NORMAL && !p->was_normal[group]) {
+        SIM_TRACE(s, "%s NORMAL group=%u", p->name, group);
+        SIM_COVER(s, RECOVERIES);
         p->was_normal[group] = true;
     }
     if (resync) {
