@@ -77,7 +77,7 @@ function(dun_test name label timeout)
   if(ARG_LONG AND dun_preset STREQUAL tsan)
     math(EXPR ARG_LOAD "2 * ${ARG_LOAD}")
   endif()
-  # Such a test can wait for hours for an idle core, so its limit is in processor time.
+  # A COMPUTE test can wait for hours for an idle core, so its limit is in processor time.
   if(ARG_COMPUTE)
     list(PREPEND ARG_COMMAND prlimit --cpu=${timeout})
     math(EXPR timeout "${timeout} + 3 * 3600")
