@@ -171,6 +171,16 @@ static uint64_t next_tick_ms(const struct node *n)
     return node_now_ms(n) + (idle ? EDGE_BEAT_MS / 2 : NODE_TICK_IDLE_MS);
 }
 
+/* The first client must not see what expired while the peer was down. The packet that makes the
+ * peer ready may also bring the time, or old messages, so an earlier trim is not enough. */
+static void note_readiness(struct node *n, bool ready)
+{
+    bool is_first = ready && !n->local.was_ready && role_replicates(&n->role);
+    for (uint32_t g = 0; is_first && g < n->groups.count; g++)
+        store_trim(n->local.config.store, g, vsr_clock(n->groups.at[g]));
+    service_tick(&n->service, ready);
+}
+
 static void tick(struct node *n)
 {
     if (node_now_ms(n) >= swim_deadline_ms(n->peers.swim)) {
@@ -192,7 +202,7 @@ static void tick(struct node *n)
         struct node_status status;
         node_status(n, &status);
         agreement_tick(&n->agreement, &n->peers, &status.change.names);
-        service_tick(&n->service, status.ready);
+        note_readiness(n, status.ready);
         n->schedule.tick_ms = next_tick_ms(n);
     }
     flush(n);
@@ -205,7 +215,7 @@ static void note_first_ready(struct node *n)
     struct node_status status;
     if (n->local.was_ready) return;
     node_status(n, &status);
-    if (status.ready) service_tick(&n->service, true);
+    if (status.ready) note_readiness(n, true);
 }
 
 uint64_t node_deadline_ms(const struct node *n)

@@ -487,7 +487,8 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     int order = vsr_view_cmp(p->view, v->view);
     bool leads = p->status == VSR_NORMAL && vsr_primary_of(v, p->view) == from;
     if (leads && order >= 0) vsr_clock_heard(v, f);
-    if (leads && order == 0 && v->status == VSR_NORMAL && v->shared->majority) {
+    /* While our clock lacks the downtime, we may still hold messages that have expired. */
+    if (leads && order == 0 && v->status == VSR_NORMAL && v->shared->majority && !v->clock_unsure) {
         /* A primary that was cut off does not know that the others have gone on without it. */
         uint64_t led = led_ms(v);
         mark(v, p->head, led < p->echo_ms ? led : p->echo_ms);

@@ -106,9 +106,30 @@ static void an_edge_compares_its_clock_with_its_voters(void **state)
     net_destroy(t);
 }
 
+static void a_peer_holds_no_expired_message_when_it_is_first_ready(void **state)
+{
+    (void)state;
+    struct store_namespace brief = {.history_size = 10, .history_ttl_ms = 500};
+    struct net *t = net_create(3, 4, 0);
+    for (uint32_t i = 0; i < 3; i++)
+        net_up(t, i);
+    assert_true(net_until_ready(t, 10000));
+    assert_int_equal(net_publish(t, 0, 1, "a", "", "1"), DUN_OK);
+    assert_true(net_until_reply(t, 1, 1000));
+    net_down(t, 2);
+    net_run(t, 1000);
+    net_up(t, 2);
+    assert_int_equal(store_set_namespaces(t->store[2], &brief, 1), DUN_OK);
+    assert_true(net_until_ready(t, 10000));
+    assert_int_equal(net_event(t, 2, (struct node_event){.type = NODE_EV_REPORT}), DUN_OK);
+    assert_int_equal(net_position(t, 2, "a").first_seq, 2);
+    net_destroy(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_peer_holds_no_expired_message_when_it_is_first_ready),
         cmocka_unit_test(a_voter_that_dies_is_never_taken_for_a_closed_port),
         cmocka_unit_test(an_edge_compares_its_clock_with_its_voters),
         cmocka_unit_test(an_edge_names_dead_voters_and_unreadable_ones),

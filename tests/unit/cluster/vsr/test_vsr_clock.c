@@ -183,6 +183,24 @@ static void one_voters_stored_clock_counts_but_its_guess_does_not(void **state)
     }
 }
 
+static void a_restarted_backup_is_not_current_before_it_knows_the_time(void **state)
+{
+    (void)state;
+    struct one *o = restarted_with(3);
+    uint64_t since_ms;
+    o->shared.majority = true;
+    o->shared.echo_ms = o->shared.now_ms += 60000;
+    for (int is_sure = 0; is_sure <= 1; is_sure++) {
+        struct wire_frame *f = one_frame(o, WIRE_STATE, VSR_NORMAL, o->v.view);
+        f->head = f->commit = 3;
+        f->clock_ms = vsr_clock(&o->v) + 5000;
+        f->clock_unsure = !is_sure;
+        assert_int_equal(one_recv(o, 1), DUN_OK);
+        assert_int_equal(vsr_current(&o->v, &since_ms), is_sure);
+    }
+    one_destroy(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +212,7 @@ int main(void)
         cmocka_unit_test(a_provisional_clock_does_not_tell_the_downtime),
         cmocka_unit_test(a_provisional_clock_that_is_right_outlasts_old_entries),
         cmocka_unit_test(one_voters_stored_clock_counts_but_its_guess_does_not),
+        cmocka_unit_test(a_restarted_backup_is_not_current_before_it_knows_the_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
