@@ -16,7 +16,8 @@ enum format_level {
     FORMAT_LEVEL_NONE, /* a cluster without an id, which this release opens but does not serve */
     FORMAT_LEVEL_0_3,
     FORMAT_LEVEL_0_4,
-    FORMAT_LEVEL_NEWEST = FORMAT_LEVEL_0_4,
+    FORMAT_LEVEL_0_5,
+    FORMAT_LEVEL_NEWEST = FORMAT_LEVEL_0_5,
     FORMAT_LEVEL_MAX = 127 /* the most that a cluster id can hold */
 };
 
@@ -30,6 +31,8 @@ enum format {
     FORMAT_DELETIONS,     /* see store/deletion.h */
     FORMAT_SESSIONS,      /* see store/sessions/, and store/envelope.h */
     FORMAT_RELAY_ASK,     /* the bus message BUS_RELAY_ASK, which earlier releases ignore */
+    FORMAT_BACKLOGS,      /* owed messages in streams and pages; see store/backlog/ */
+    FORMAT_STATE_USERS,   /* the state's memory is charged to users */
     FORMATS
 };
 

@@ -6,12 +6,13 @@
 
 #include <cmocka.h>
 
-static void the_previous_level_allows_no_new_format(void **state)
+static void a_level_allows_only_the_formats_of_its_release(void **state)
 {
     (void)state;
     for (enum format f = 0; f < FORMATS; f++) {
         assert_false(format_is_allowed(f, FORMAT_LEVEL_NONE));
         assert_false(format_is_allowed(f, FORMAT_LEVEL_0_3));
+        assert_int_equal(format_is_allowed(f, FORMAT_LEVEL_0_4), f < FORMAT_BACKLOGS);
         assert_true(format_is_allowed(f, FORMAT_LEVEL_NEWEST));
     }
 }
@@ -35,7 +36,7 @@ static void an_id_keeps_the_level_of_its_founding(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_previous_level_allows_no_new_format),
+        cmocka_unit_test(a_level_allows_only_the_formats_of_its_release),
         cmocka_unit_test(an_id_keeps_the_level_of_its_founding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
