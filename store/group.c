@@ -8,8 +8,6 @@
 #include "store/sessions/table.h"
 #include "store/tree.h"
 
-#include <sodium.h>
-
 enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };
 enum { EARLY_DROP_SHARE = 32 /* more than cluster/vsr/vsr_clock.c takes off an idle time */ };
 enum { FREE_ITEMS = 8192, FREE_BYTES = 16 << 20 };
@@ -102,28 +100,6 @@ void store_group_leave(struct store *s, uint32_t group, struct store_use before)
     if (s->guard.end != NULL) s->guard.end(s->guard.ctx, group);
 }
 
-uint64_t store_name_hash(const struct store *s, struct dun_slice name)
-{
-    uint64_t out;
-    _Static_assert(sizeof out == crypto_shorthash_BYTES, "one word");
-    _Static_assert(sizeof s->hash_key == crypto_shorthash_KEYBYTES, "one key");
-    crypto_shorthash((unsigned char *)&out, name.data, name.len, s->hash_key);
-    return out;
-}
-
-static bool has_name(const struct dun_map_node *node, const void *key)
-{
-    const struct store_channel *c = DUN_CONTAINER(node, struct store_channel, node);
-    return dun_slice_eq(store_channel_name(c), *(const struct dun_slice *)key);
-}
-
-struct store_channel *store_group_find(const struct store_group *g, uint64_t hash,
-                                       struct dun_slice name)
-{
-    struct dun_map_node *node = dun_map_find(&g->channels, hash, has_name, &name);
-    return node == NULL ? NULL : DUN_CONTAINER(node, struct store_channel, node);
-}
-
 static void order_unlink(struct store_group *g, struct store_channel *c)
 {
     if (g->sweep.next == c) g->sweep.next = store_channel_of(dun_list_next(&g->order, &c->order));
@@ -143,11 +119,6 @@ static const struct store_namespace *add_namespace(struct store *s, struct dun_s
     memcpy(ns->name, name.data, name.len);
     ns->name[name.len] = '\0';
     return ns;
-}
-
-const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
-{
-    return store_namespace_find(s->namespaces, s->namespace_count, channel);
 }
 
 static uint8_t namespace_of(struct store *s, struct dun_slice channel)

@@ -27,6 +27,8 @@ static inline bool tree_is_root_mark(const struct store_channel *c)
 {
     return tree_is_mark(c) && pattern_root_len(store_channel_name(c)) + 1 == c->name_len;
 }
+/* Replaces the name in @text, which is no root mark, by that of the nearest mark above it. */
+struct dun_slice tree_mark_above(uint8_t text[DUN_CHANNEL_MAX], size_t len);
 /* The highest seq of the marks above @name, and at least TREE_FIRST_SEQ. */
 uint64_t tree_forgotten(const struct store *s, const struct store_group *g, struct dun_slice name);
 /* Removes @c, which may be a mark, and leaves its seq in the mark above it. */

@@ -1,0 +1,26 @@
+/* store/tree_drop.c: replaces a channel of a tree by a mark; see tree.h. */
+#include "store/tree.h"
+
+#include "store/tree_rules.h"
+
+void tree_drop(struct store *s, struct store_group *g, struct store_channel *c)
+{
+    uint8_t text[DUN_CHANNEL_MAX];
+    uint64_t seq = c->seq;
+    if (tree_is_root_mark(c)) return;
+    bool marks = rules_drop_leaves_mark(seq == tree_head(g));
+    memcpy(text, c->name, c->name_len);
+    struct dun_slice name = tree_mark_above(text, c->name_len);
+    store_group_remove(g, c);
+    if (!marks) return;
+    struct store_channel *mark = store_group_find(g, store_name_hash(s, name), name);
+    /* A new mark would take the room that the drop has made, and the next channel would be dropped. */
+    bool crowded = g->channels.count >= store_crowded(s->channels_max);
+    while (mark == NULL && crowded && name.len > pattern_root_len(name) + 1) {
+        name = tree_mark_above(text, name.len);
+        mark = store_group_find(g, store_name_hash(s, name), name);
+    }
+    if (mark == NULL) mark = store_group_add(s, g, store_name_hash(s, name), name);
+    store_group_advance(g, mark, seq > mark->seq ? seq : mark->seq);
+    tree_index_update(mark);
+}
