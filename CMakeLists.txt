@@ -107,7 +107,7 @@ function(dun_library name)
 endfunction()
 
 dun_library(dun_base DIRS base LINK Msgpack::C Threads::Threads)
-dun_library(dun_store DIRS store store/journal store/pattern store/retention store/sessions
+dun_library(dun_store DIRS store store/backlog store/journal store/pattern store/retention store/sessions
             LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
 # Some builds of libxxhash can choose the processor's widest instructions when they run.
 include(CheckSymbolExists)

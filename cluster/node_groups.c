@@ -341,6 +341,8 @@ void node_groups_tick(struct node *n)
     contact_refresh(&n->peers);
     store_allow_new_formats(shared->store,
                             format_is_allowed(FORMAT_STORE_RECORDS, groups_level(&n->groups)));
+    store_allow_owed_records(shared->store,
+                             format_is_allowed(FORMAT_BACKLOGS, groups_level(&n->groups)));
     disks_compare(&n->peers);
     members_tick(&n->peers);
     founding_tick(&n->voters);

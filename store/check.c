@@ -1,5 +1,6 @@
 /* store/check.c: asserts the invariants of store.h and of the parts. For tests and simulation. */
 #include "base/assert.h"
+#include "store/backlog/backlog.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
 #include "store/sessions/table.h"
@@ -88,7 +89,7 @@ static void check_group(const struct store *s, uint32_t group)
     DUN_ASSERT(store_channel_of(dun_list_last(&g->order)) == prev);
     DUN_ASSERT(channels == g->channels.count);
     DUN_ASSERT(channels <= DUN_CHANNELS_PER_GROUP_MAX);
-    DUN_ASSERT(bytes == g->bytes);
+    DUN_ASSERT(bytes + backlogs_check(g->backlogs) == g->bytes);
     DUN_ASSERT(versions == g->versions.map.count);
     DUN_ASSERT(values == g->values.map.count);
     DUN_ASSERT(indexed == tree_index_check(&g->tree));

@@ -19,4 +19,11 @@ static inline struct dun_slice store_msg_envelope(const struct store_msg *m)
     return rest;
 }
 
+/* Returns false for a message with QoS 0, which is owed to nobody. An envelope's lowest two bits are its QoS. */
+static inline bool store_tags_are_reliable(struct dun_slice tags)
+{
+    if (tags.len != 0) (void)dun_slice_take(&tags, '\0');
+    return tags.len == 0 || (tags.data[0] & 3) != 0;
+}
+
 #endif

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/backlog/backlog.h"
 #include "store/pattern.h"
 #include "store/retention/retention.h"
 #include "store/sessions/table.h"
@@ -25,8 +26,17 @@ void store_group_init(struct store_group *g, uint32_t namespace_count)
     g->origins = dun_calloc(1, sizeof *g->origins);
 }
 
+void store_group_open_sessions(struct store *s, struct store_group *g)
+{
+    if (g->sessions != NULL) return;
+    g->sessions = session_table_create(s->hash_key);
+    g->sessions->states.backlogs = g->backlogs = backlogs_create(s, g);
+}
+
 void store_group_deinit(struct store_group *g)
 {
+    while (backlogs_discard_one(g->backlogs)) {
+    }
     DUN_LIST_EACH_SAFE (c, &g->order, struct store_channel, order)
         store_group_remove(g, c);
     DUN_ASSERT(g->messages == 0);
@@ -36,6 +46,7 @@ void store_group_deinit(struct store_group *g)
     store_versions_clear(&g->versions);
     store_values_deinit(&g->values);
     session_table_destroy(g->sessions);
+    backlogs_destroy(g->backlogs);
     store_parked_deinit(&g->parked);
     store_holds_deinit(&g->holds);
     store_forgotten_deinit(&g->forgotten);
@@ -59,6 +70,7 @@ void store_group_move(struct store_group *to, struct store_group *from)
     to->walks = (struct dun_list){0};
     to->order = (struct dun_list){0};
     dun_list_splice(&to->order, &from->order);
+    backlogs_moved(to->backlogs, to);
 }
 
 struct store_use store_group_use(const struct store_group *g)
@@ -68,7 +80,8 @@ struct store_use store_group_use(const struct store_group *g)
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
     return (struct store_use){.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
                                        key_bytes + store_versions_bytes(&g->versions) +
-                                       state_bytes + tree_blocks_bytes(&g->blocks),
+                                       state_bytes + tree_blocks_bytes(&g->blocks) +
+                                       backlogs_index_bytes(g->backlogs),
                               .messages = g->messages,
                               .channels = g->channels.count - g->marks,
                               .keys = g->keys.map.count,
@@ -200,6 +213,7 @@ void store_group_append(struct store *s, struct store_group *g, struct store_cha
     store_group_advance(g, c, m->seq);
     if (store_group_shrinks(s, g)) store_retention_shrink(s, g, c, SHRINK_PER_PUBLISH);
     store_retention_add(s, g, c, m);
+    if (c->in_tree) backlogs_published(g->backlogs, c, m);
 }
 
 void store_group_replace(struct store *s, uint32_t group, struct store_group *fresh)
@@ -237,6 +251,7 @@ void store_group_free_discarded(struct store *s)
     uint64_t before = g->bytes;
     for (uint32_t n = 0; !dun_list_empty(&g->order); n++) {
         if (n == FREE_ITEMS || before - g->bytes >= FREE_BYTES) return;
+        if (backlogs_discard_one(g->backlogs)) continue;
         struct store_channel *c = store_channel_of(dun_list_first(&g->order));
         if (c->count != 0)
             store_retention_pop(g, c, false);

@@ -7,6 +7,7 @@
 #ifndef DUN_STORE_GROUP_H
 #define DUN_STORE_GROUP_H
 
+#include "store/backlog/report.h"
 #include "store/channel.h"
 #include "store/forgotten.h"
 #include "store/idempotency.h"
@@ -55,6 +56,7 @@ struct store_group {
     struct store_versions versions;
     struct store_values values;
     struct session_table *sessions; /* NULL until the first command for it */
+    struct backlogs *backlogs;      /* likewise */
     struct tree_index tree;         /* the channels of trees, which are in `channels` too */
     struct tree_blocks blocks;      /* their messages */
     uint32_t marks;                 /* the part of `channels` that are marks (tree.h) */
@@ -83,6 +85,7 @@ struct store {
     struct store_namespace *namespaces; /* each keeps its index */
     bool adds_namespaces;               /* see store_config */
     bool new_formats;                   /* see store_allow_new_formats() */
+    bool copies_owed;                   /* see store_allow_owed_records() */
     uint64_t shrinks;                   /* times that one was added, or its history shortened */
     uint64_t max_memory, state_memory;
     uint32_t keys_max, channels_max, origins_max; /* of a group */
@@ -99,6 +102,7 @@ struct store {
     struct store_tombstones tombstones;
     struct store_use total;
     uint64_t evicted, evicted_last, expired;
+    struct store_losses owed_losses;
     uint64_t key_window_ms;     /* a primary drops older keys; see store_fit_keys() */
     struct store_msg *last;     /* keeps the last result's message alive */
     struct store_msg **derived; /* likewise; see store_result */
@@ -141,6 +145,8 @@ static inline uint64_t store_counted(const struct store *s)
 
 void store_group_init(struct store_group *g, uint32_t namespace_count);
 void store_group_deinit(struct store_group *g);
+/* Gives @g a table of sessions and backlogs, unless it has them. */
+void store_group_open_sessions(struct store *s, struct store_group *g);
 /* Use it instead of an assignment, because the channels point at their group's list. @to needs no
  * init, and @from no deinit afterwards. */
 void store_group_move(struct store_group *to, struct store_group *from);

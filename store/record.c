@@ -185,7 +185,9 @@ dun_err store_read_key(struct mp_reader *r, const struct store *s, struct store_
 void store_write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk)
 {
     bool blank = for_disk && !store_may_persist(dun_slice(m->channel, m->channel_len));
-    mp_write_array(b, m->owner->in_tree ? STORE_TREE_MESSAGE_ELEMENTS : STORE_MESSAGE_ELEMENTS);
+    bool in_tree =
+        m->owner == NULL || m->owner->in_tree; /* only backlogs keep one without an owner */
+    mp_write_array(b, in_tree ? STORE_TREE_MESSAGE_ELEMENTS : STORE_MESSAGE_ELEMENTS);
     mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
     mp_write_uint(b, m->seq);
     mp_write_uint(b, m->epoch);
@@ -193,7 +195,7 @@ void store_write_message(struct dun_buf *b, const struct store_msg *m, bool for_
     mp_write_bytes(b, blank ? dun_slice_str(STORE_BLANK_DATA) : m->data);
     mp_write_bytes(b, store_msg_tags(m));
     mp_write_bytes(b, store_msg_info(m));
-    if (m->owner->in_tree) mp_write_uint(b, m->prev_seq);
+    if (in_tree) mp_write_uint(b, m->prev_seq);
 }
 
 dun_err store_read_message(struct mp_reader *r, struct store_old_msg *m)

@@ -45,6 +45,9 @@ struct log_range {
     bool from_source;
     /* With `from_source`, in a tree: a page with a loss also has the messages that are left. */
     bool survivors;
+    /* With `survivors`, for a stored subscription with QoS 1: the page includes its backlog (backlog/README.md),
+     * and has a loss only if that may lack a message too. */
+    bool owed;
     bool sparse;                 /* as log_source.sparse; the source sets this in fetch() */
     enum log_round round;        /* only with `from_source` */
     struct dun_slice after_name; /* the round goes on after this channel; borrowed */

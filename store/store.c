@@ -5,6 +5,7 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "store/apply.h"
+#include "store/backlog/backlog.h"
 #include "store/cache.h"
 #include "store/deletion.h"
 #include "store/internal_channels.h"
@@ -20,6 +21,7 @@
 enum {
     /* Expired keys, and as many values, that each operation removes: more than it can add. */
     EXPIRE_MAX = 64,
+    RELEASE_MAX = 256,         /* acknowledged messages that each operation takes out of backlogs */
     DROP_EXPIRE_MAX = 1 << 14, /* that a DROP removes, for groups without publishes */
     STATE_SHARE = 4
 };
@@ -149,6 +151,11 @@ void store_allow_new_formats(struct store *s, bool allowed)
     s->new_formats = allowed;
 }
 
+void store_allow_owed_records(struct store *s, bool allowed)
+{
+    s->copies_owed = allowed;
+}
+
 /* The message of @op, without a position. It lives until the next operation. */
 static struct store_msg *create_message(struct store *s, const struct store_group *g,
                                         const struct store_op *op, struct dun_blob *body)
@@ -206,11 +213,13 @@ static void remove_history(const struct store *s, struct store_group *g, const s
     if (!dun_slice_starts(op->publish.channel, STORE_REMOVE_PREFIX)) return;
     struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
     g->purge_op = g->op;
+    if (c == NULL) backlogs_purge(g->backlogs, name);
     if (c == NULL || tree_is_mark(c)) return;
     /* A final deletion stays, or each client that has yet to read it would get a gap. */
     uint32_t kept = c->count != 0 && store_msg_deletes(store_channel_at(c, c->count - 1));
     while (c->count > kept)
         store_retention_pop(g, c, false);
+    backlogs_purge(g->backlogs, name);
     store_share_set_value(g, c, NULL, 0);
     if (kept == 0) store_share_queue(g, c, STORE_QUEUE_BARE);
     c->purged = true;
@@ -277,7 +286,8 @@ static void apply_commands(struct store *s, struct store_group *g, const struct 
                            struct store_result *out)
 {
     struct dun_buf publishes = {0};
-    sessions_apply(s, g, op, out, &publishes);
+    store_group_open_sessions(s, g);
+    sessions_apply(g, op, out, &publishes);
     for (struct mp_reader r = mp_reader(dun_buf_view(&publishes)); !mp_at_end(&r);) {
         struct store_op derived;
         struct store_result result = {0};
@@ -445,6 +455,7 @@ static void apply_decoded(struct store *s, struct store_group *g, uint64_t time_
     expire_values(g, EXPIRE_MAX);
     apply_once(s, g, op, body, out);
     store_origins_expire(g->origins, g->clock_ms);
+    backlogs_release(g->backlogs, RELEASE_MAX);
 }
 
 static void apply(struct store *s, struct store_group *g, uint64_t time_ms, struct dun_blob *op,
@@ -694,9 +705,11 @@ bool store_group_is_empty(const struct store *s, uint32_t group)
 bool store_has_messages(const struct store *s, uint32_t group)
 {
     const struct store_group *g = &s->groups[group];
-    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
+        if (g->shares[ns].use.owed.messages != 0) return true;
         DUN_LIST_EACH (m, &g->shares[ns].msgs, const struct store_msg, fifo)
             if (store_internal_channel(dun_slice(m->channel, m->channel_len)) == NULL) return true;
+    }
     return g->values.map.count != 0;
 }
 
@@ -704,11 +717,18 @@ void store_each_message(const struct store *s, uint32_t group,
                         void (*each)(void *arg, const struct store_msg *m), void *arg)
 {
     const struct store_group *g = &s->groups[group];
-    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
+        const struct msg_set *owed = backlogs_messages(g->backlogs, ns);
+        for (const struct msg_entry *e = msg_set_after(owed, 0); e != NULL;
+             e = msg_set_after(owed, e->msg->seq))
+            if (e->msg->owner == NULL) each(arg, e->msg);
         DUN_LIST_EACH (m, &g->shares[ns].msgs, const struct store_msg, fifo)
             each(arg, m);
+    }
     for (const struct store_value *v = NULL; (v = store_values_next(&g->values, v)) != NULL;)
-        if (v->msg->seq <= store_channel_floor(v->channel)) each(arg, v->msg);
+        if (v->msg->seq <= store_channel_floor(v->channel) &&
+            msg_set_find(backlogs_messages(g->backlogs, v->channel->ns), v->msg->seq) == NULL)
+            each(arg, v->msg);
 }
 
 void store_reset(struct store *s, uint32_t group)

@@ -71,6 +71,8 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
 
 /* May the store use holds (holds.h), and write records that release 0.3.0 cannot read? */
 void store_allow_new_formats(struct store *s, bool allowed);
+/* May streams and refills have the messages that only backlogs keep (backlog/copy.h)? At first they may not. */
+void store_allow_owed_records(struct store *s, bool allowed);
 
 /* The seq in the result of a publish with skip_history. 0 would mean that it was refused. */
 #define STORE_SEQ_SKIPPED UINT64_MAX

@@ -25,6 +25,8 @@
  *   VALUE    [channel, epoch, lifetime, data, tags, info, (seq, time)]         as in values.h
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info, (previous seq)]     the tables
+ *   OWED     as MESSAGE, for one that only backlogs keep                       among those
+ *   LACK     as in backlog/copy.h                                              after all messages
  *   END      []                                                                last
  * VALUE and MESSAGE have their last fields only in a tree, whose marks are CHANNEL records (tree.h).
  * All calls belong to the store's writer. */
@@ -50,7 +52,9 @@ enum store_record {
     STORE_RECORD_VALUE,
     STORE_RECORD_HOLDS,
     STORE_RECORD_SKIPS,
-    STORE_RECORD_SESSION
+    STORE_RECORD_SESSION,
+    STORE_RECORD_OWED,
+    STORE_RECORD_LACK
 };
 
 /* The operations that were applied to the group since the stream began. */

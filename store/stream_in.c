@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/backlog/copy.h"
 #include "store/record.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
@@ -80,10 +81,31 @@ static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
     if (c == NULL || m.seq > c->seq || c->in_tree != m.in_tree || tree_is_mark(c))
         return DUN_E_MALFORMED;
     /* Once a message was left out, no older one of its channel can follow. */
-    if (m.seq != store_channel_floor(c)) return DUN_OK;
-    if (!store_message_precedes(&m, g, c)) return DUN_E_MALFORMED;
-    (void)store_retention_add_oldest(in->store, g, c, &m, NULL);
+    if (m.seq == store_channel_floor(c)) {
+        if (!store_message_precedes(&m, g, c)) return DUN_E_MALFORMED;
+        (void)store_retention_add_oldest(in->store, g, c, &m, NULL);
+    }
+    (void)backlogs_take_old(g->backlogs, &m, true);
     return DUN_OK;
+}
+
+static dun_err read_owed(struct store_group *g, struct mp_reader *r)
+{
+    struct store_old_msg m;
+    if (store_read_message(r, &m) != DUN_OK || !m.in_tree || m.seq > tree_head(g))
+        return DUN_E_MALFORMED;
+    (void)backlogs_take_old(g->backlogs, &m, true);
+    return DUN_OK;
+}
+
+static dun_err read_session(struct store_stream_in *in, struct mp_reader *r)
+{
+    struct store_group *g = &in->group;
+    store_group_open_sessions(in->store, g);
+    backlogs_set_loading(g->backlogs, true);
+    bool is_valid = session_read(r, g->sessions);
+    backlogs_set_loading(g->backlogs, false);
+    return is_valid ? DUN_OK : DUN_E_MALFORMED;
 }
 
 static dun_err read_born_min(struct store_group *g, struct mp_reader *r)
@@ -113,6 +135,7 @@ static const uint8_t ranks[] = {
     [STORE_RECORD_BY_ID] = 7, [STORE_RECORD_INTENT] = 8,   [STORE_RECORD_VALUE] = 9,
     [STORE_RECORD_OP] = 10,   [STORE_RECORD_MESSAGE] = 10, [STORE_RECORD_END] = 11,
     [STORE_RECORD_HOLDS] = 2, [STORE_RECORD_SKIPS] = 8,    [STORE_RECORD_SESSION] = 8,
+    [STORE_RECORD_OWED] = 10, [STORE_RECORD_LACK] = 10,
 };
 
 static bool in_order(uint64_t last, uint64_t type)
@@ -134,9 +157,7 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
     case STORE_RECORD_SLOT: return store_read_slot(r, g, &in->next_slot);
     case STORE_RECORD_HOLDS: return store_read_holds(r, g) ? DUN_OK : DUN_E_MALFORMED;
     case STORE_RECORD_SKIPS: return store_read_skips(r, g) ? DUN_OK : DUN_E_MALFORMED;
-    case STORE_RECORD_SESSION:
-        if (g->sessions == NULL) g->sessions = session_table_create(in->store->hash_key);
-        return session_read(r, g->sessions) ? DUN_OK : DUN_E_MALFORMED;
+    case STORE_RECORD_SESSION: return read_session(in, r);
     case STORE_RECORD_ORIGIN: return store_read_origin(r, g);
     case STORE_RECORD_KEY:
         if (g->keys.map.count >= DUN_IDEMPOTENCY_PER_GROUP_MAX) return DUN_E_TOO_BIG;
@@ -149,7 +170,10 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
     case STORE_RECORD_VALUE: return store_read_value(r, in->store, g);
     case STORE_RECORD_OP: return read_op(in, r);
     case STORE_RECORD_MESSAGE: return read_message(in, r);
+    case STORE_RECORD_OWED: return read_owed(g, r);
+    case STORE_RECORD_LACK: return backlogs_read_lack(g->backlogs, r) ? DUN_OK : DUN_E_MALFORMED;
     case STORE_RECORD_END:
+        backlogs_end_stream(g->backlogs);
         (void)mp_read_array(r, 0);
         return mp_at_end(r) ? DUN_OK : DUN_E_MALFORMED;
     }

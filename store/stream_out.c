@@ -3,6 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/backlog/copy.h"
+#include "store/backlog/rules.h"
 #include "store/record.h"
 #include "store/retention/retention.h"
 #include "store/sessions/rules.h"
@@ -28,6 +30,7 @@ struct store_stream_out {
     size_t value_count, next_value;
     size_t table_bytes;
     bool ended, for_disk;
+    bool owes_lacks; /* see backlog/copy.h */
 };
 
 static size_t chunk_size(const struct store_stream_out *o)
@@ -113,6 +116,11 @@ static struct dun_buf *session_record(void *o)
     return table_record(o, STORE_RECORD_SESSION);
 }
 
+static struct dun_buf *lack_record(void *o)
+{
+    return table_record(o, STORE_RECORD_LACK);
+}
+
 static void hold_values(struct store_stream_out *o, const struct store_values *t)
 {
     if (t->map.count == 0 || !rules_snapshot_has_values()) return;
@@ -132,7 +140,9 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     if (rules_snapshot_has_sessions())
         session_table_write(s->groups[group].sessions, &(struct session_sink){session_record, o});
     hold_values(o, &s->groups[group].values);
-    store_walk_begin(&o->walk, &s->groups[group], s->namespace_count);
+    store_walk_begin(&o->walk, &s->groups[group], s->namespace_count,
+                     s->copies_owed && rules_stream_has_owed());
+    o->owes_lacks = s->copies_owed;
     return o;
 }
 
@@ -186,7 +196,13 @@ static void write_record(struct store_stream_out *o, const struct store_stream_l
     }
     const struct store_msg *m = store_walk_next(&o->walk);
     if (m != NULL) {
-        store_write_message(record(o, STORE_RECORD_MESSAGE), m, o->for_disk);
+        store_write_message(record(o, m->owner != NULL ? STORE_RECORD_MESSAGE : STORE_RECORD_OWED),
+                            m, o->for_disk);
+        return;
+    }
+    if (o->owes_lacks) {
+        o->owes_lacks = false;
+        backlogs_write_lacks(o->walk.group->backlogs, lack_record, o);
         return;
     }
     mp_write_array(record(o, STORE_RECORD_END), 0);
@@ -197,11 +213,10 @@ struct dun_blob *store_stream_out_next(struct store_stream_out *o,
                                        const struct store_stream_log *log)
 {
     DUN_ASSERT(!o->ended);
-    if (!dun_slist_empty(&o->tables)) return pop_table_chunk(o);
     if (o->chunk.data == NULL) begin_chunk(o); /* otherwise it has the end of the tables */
-    while (!o->ended && chunk_size(o) < DUN_SNAPSHOT_CHUNK)
+    while (dun_slist_empty(&o->tables) && !o->ended && chunk_size(o) < DUN_SNAPSHOT_CHUNK)
         write_record(o, log);
-    return end_chunk(o);
+    return dun_slist_empty(&o->tables) ? end_chunk(o) : pop_table_chunk(o);
 }
 
 bool store_stream_out_ended(const struct store_stream_out *o)

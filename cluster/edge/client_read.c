@@ -31,7 +31,8 @@ static bool is_same(const struct dun_map_node *node, const void *key)
            a->after == b->after && a->last == b->last && a->count_max == b->count_max &&
            a->bytes_max == b->bytes_max && a->newest == b->newest && a->current == b->current &&
            a->from_source == b->from_source && a->round == b->round &&
-           a->survivors == b->survivors && dun_slice_eq(a->after_name, b->after_name);
+           a->survivors == b->survivors && a->owed == b->owed &&
+           dun_slice_eq(a->after_name, b->after_name);
 }
 
 static uint64_t hash_of(const struct edge_client *c, const struct key *k)
@@ -172,6 +173,7 @@ static void ask_voter(struct edge_client *c, struct edge_question *q, struct edg
                                     (q->range.current ? EDGE_FLAG_CURRENT : 0U) |
                                     (q->range.from_source ? EDGE_FLAG_SOURCE : 0U) |
                                     (q->range.survivors ? EDGE_FLAG_SURVIVORS : 0U) |
+                                    (q->range.owed ? EDGE_FLAG_OWED : 0U) |
                                     (uint64_t)q->range.round * EDGE_FLAG_ROUND_VALUES,
                            .channel = edge_question_name(q),
                            .data = q->range.after_name};

@@ -115,7 +115,8 @@ enum edge_flag {
     EDGE_FLAG_PARTIAL = 1 << 19,
     EDGE_FLAG_ABSENT = 1 << 20,
     EDGE_FLAG_FORGOTTEN = 1 << 21,
-    EDGE_FLAG_SURVIVORS = 1 << 22 /* in a READ; only the clients of FORMAT_SESSIONS ask for it */
+    EDGE_FLAG_SURVIVORS = 1 << 22, /* in a READ; only the clients of FORMAT_SESSIONS ask for it */
+    EDGE_FLAG_OWED = 1 << 23       /* in a READ; release 0.4.0 ignores it */
 };
 
 /* A POSITION with this id is for all cursors in the trees of the group `last`: the edge has their

@@ -71,6 +71,7 @@ static struct edge_read *create_read(struct edge_session *e, const struct edge_f
         .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
         .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0,
         .survivors = (f->flags & EDGE_FLAG_SURVIVORS) != 0,
+        .owed = (f->flags & EDGE_FLAG_OWED) != 0,
         .round = (enum log_round)(f->flags / EDGE_FLAG_ROUND_VALUES & LOG_ROUND_CHANGES),
         .after_name = dun_slice(r->name + f->channel.len, f->data.len)};
     if (f->data.len != 0) memcpy(r->name + f->channel.len, f->data.data, f->data.len);

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/backlog/backlog.h"
 #include "store/deletion.h"
 #include "store/pattern.h"
 #include "store/tree.h"
@@ -48,6 +49,8 @@ struct tree_walk {
     uint64_t bound;
     struct found scanned; /* by offset: all matches up to `scanned_to`, in order */
     uint64_t scanned_to;
+    struct found owed;      /* from the reader's backlog, in order */
+    uint64_t loss_max;      /* the reader's backlog has made up for all losses after this offset */
     struct store_msg *made; /* the last result of make_deletion(), or NULL */
     struct store_position result;
     uint8_t texts[]; /* of `name` and range.after_name */
@@ -216,7 +219,8 @@ static bool concerns_reader(const struct search *s, const struct store_channel *
 
 static void note_loss(struct tree_walk *w, const struct store_channel *c)
 {
-    w->result.first_seq = store_channel_floor(c) + 1;
+    uint64_t floor = store_channel_floor(c);
+    w->result.first_seq = (floor < w->loss_max ? floor : w->loss_max) + 1;
     w->result.evicted = c->evicted;
     /* A channel that has all its own messages can only have the loss of a mark above it. */
     w->result.forgotten =
@@ -235,13 +239,50 @@ static void search_losses(struct search *s)
 {
     struct tree_walk *w = s->walk;
     for (const struct store_channel *c;
+         w->result.first_seq <= w->loss_max &&
          (c = next_match(s, TREE_LOST, w->result.first_seq - 1)) != NULL;) {
         bool made_up = w->range.round == LOG_ROUND_NEWEST && newest_of(s->group, c) != NULL;
         if (made_up || !concerns_reader(s, c)) continue;
         if (!rules_walk_sees_drop(tree_is_mark(c) && c->active_ms > w->begun_ms)) continue;
         if (rules_gap_comes_first(store_channel_floor(c) <= w->result.seq)) note_loss(w, c);
     }
-    if (s->ended) w->phase = PHASE_DONE;
+    if (s->ended || w->result.first_seq > w->loss_max) w->phase = PHASE_DONE;
+}
+
+/* ---- backlogs ---- */
+
+/* Takes a page of the reader's backlog. The history need not be searched beyond that. */
+static void read_backlog(struct search *s)
+{
+    struct tree_walk *w = s->walk;
+    struct backlog_view backlog = backlogs_view(s->group->backlogs, w->name);
+    uint64_t seq = w->range.after;
+    w->loss_max = backlog.complete_after;
+    for (const struct msg_entry *e;
+         (e = msg_set_after(backlog.msgs, seq)) != NULL && e->msg->seq <= w->last; s->work++) {
+        seq = e->msg->seq;
+        add_found(&w->owed, e->msg);
+        if (is_full(w, &w->owed)) w->last = w->bound = seq;
+    }
+}
+
+/* The page has the history's messages up to result.seq, in order. This adds those of the backlog. */
+static void merge_backlog(struct tree_walk *w)
+{
+    struct found merged = {0};
+    if (w->owed.count == 0) return;
+    for (uint32_t i = 0, k = 0; i < w->page.count || k < w->owed.count;) {
+        bool is_owed = i == w->page.count ||
+                       (k < w->owed.count && w->owed.msgs[k]->seq < w->page.msgs[i]->seq);
+        struct store_msg *m = is_owed ? w->owed.msgs[k++] : w->page.msgs[i++];
+        if (m->seq > w->result.seq) break;
+        if (merged.count != 0 && merged.msgs[merged.count - 1]->seq == m->seq) continue;
+        add_found(&merged, m);
+        if (is_full(w, &merged)) w->result.seq = m->seq;
+    }
+    clear_found(&w->page);
+    clear_found(&w->owed);
+    w->page = merged;
 }
 
 /* ---- messages ---- */
@@ -270,6 +311,7 @@ static void search_by_name(struct search *s)
     if (!s->ended) return;
     if (w->page.count > 1) qsort(w->page.msgs, w->page.count, sizeof(struct store_msg *), by_seq);
     w->result.seq = w->bound;
+    merge_backlog(w);
     begin_losses(w);
 }
 
@@ -297,6 +339,7 @@ static void search_by_offset(struct search *s)
     w->page = w->scanned;
     w->scanned = (struct found){0};
     w->result.seq = w->scanned_to < w->last ? w->scanned_to : w->last;
+    merge_backlog(w);
     begin_losses(w);
 }
 
@@ -392,6 +435,7 @@ void tree_walk_destroy(struct tree_walk *w)
 {
     clear_found(&w->page);
     clear_found(&w->scanned);
+    clear_found(&w->owed);
     store_msg_unref(w->made);
     dun_free(w);
 }
@@ -402,11 +446,13 @@ static void begin(struct tree_walk *w, const struct store_group *g)
     uint64_t head = tree_head(g);
     clear_found(&w->page);
     clear_found(&w->scanned);
+    clear_found(&w->owed);
     w->generation = g->generation;
     w->refills = g->refills;
     w->last = w->bound = r->last < head ? r->last : head;
     w->begun_ms = g->clock_ms;
     w->scanned_to = r->after;
+    w->loss_max = UINT64_MAX;
     w->result =
         (struct store_position){.epoch = g->epoch_floor, .seq = w->last, .first_seq = r->after + 1};
     set_key(&w->key, r->after_name.len != 0 ? r->after_name : root_of(w), dun_slice("", 0), false);
@@ -424,8 +470,10 @@ bool tree_walk_step(struct tree_walk *w, const struct store *s, uint32_t group, 
     const struct store_group *g = &s->groups[group];
     struct search search = {.walk = w, .store = s, .group = g};
     /* What came from another peer may fill a loss that the walk has passed. */
-    if (w->phase == PHASE_BEGIN || w->generation != g->generation || w->refills != g->refills)
+    if (w->phase == PHASE_BEGIN || w->generation != g->generation || w->refills != g->refills) {
         begin(w, g);
+        if (w->range.owed && w->phase == PHASE_BY_NAME) read_backlog(&search);
+    }
     if (w->range.epoch != g->epoch_floor) {
         clear_found(&w->page);
         w->result = (struct store_position){.epoch = g->epoch_floor};

@@ -10,7 +10,8 @@
  *     peers, and never be told. Only a reader that asks for log_range.survivors gets both.
  * (2) What is lost stays lost, so the last search vouches for what the others have found.
  * (3) A mark comes after the channels below it. So a search cannot miss both a channel that is dropped
- *     meanwhile, and its mark. */
+ *     meanwhile, and its mark.
+ * (4) With log_range.owed, the first step takes a page of the backlog, and notes from where that is complete. */
 #ifndef DUN_STORE_PATTERN_TREE_WALK_H
 #define DUN_STORE_PATTERN_TREE_WALK_H
 

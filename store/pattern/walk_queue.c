@@ -93,7 +93,7 @@ static bool is_same(const struct dun_map_node *node, const void *key)
     bool same_epoch =
         a->epoch == b->epoch || x->abandoned || (b->epoch == 0 && part_is_name(y->name));
     return dun_slice_eq(x->name, y->name) && same_epoch && a->after == b->after &&
-           a->round == b->round && a->survivors == b->survivors &&
+           a->round == b->round && a->survivors == b->survivors && a->owed == b->owed &&
            (a->count_max == 0) == (b->count_max == 0) && dun_slice_eq(a->after_name, b->after_name);
 }
 

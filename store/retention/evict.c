@@ -2,6 +2,8 @@
 #include "store/retention/evict.h"
 
 #include "base/assert.h"
+#include "store/backlog/backlog.h"
+#include "store/backlog/rules.h"
 #include "store/retention/retention.h"
 
 enum {
@@ -12,6 +14,10 @@ enum {
     BATCH_AGE_SHARE = 8,  /* they may be younger than the first one by this part of its age */
     CALL_STEPS = 4096,    /* a call ends after so many, and one more for each STEP_BYTES to free */
     STEP_BYTES = 32,
+    /* A message that a backlog keeps frees nothing, and millions may come in a row. So it counts for more. */
+    OWED_STEPS = 64,
+    BEYOND_SHARE =
+        256, /* backlogs may take this part of the budget beyond history_size, from anybody */
     SLACK_SHARE = 1024,    /* evict this part of the budget more than needed, ... */
     SLACK_MAX = 64 * 1024, /* ... at most this, so not every publish evicts */
     ASIDE_SLACK_SHARE = 32 /* a stream makes the cuts begin again, so evict rarely */
@@ -98,7 +104,9 @@ static bool cut_some(struct pool *p, uint32_t ns, uint32_t cut, uint64_t bytes)
         }
         if (m->time_ms > last_ms) break;
         if (cut != STORE_CUT_SURPLUS) count_eviction(s, m->owner);
+        uint64_t owed = h->use.owed.messages;
         store_retention_pop(g, m->owner, true);
+        if (h->use.owed.messages > owed) p->steps += OWED_STEPS;
         gone++;
     }
     if (!g->aside) store_group_leave(s, (uint32_t)(g - s->groups), before);
@@ -114,11 +122,64 @@ static uint64_t history_bytes(const struct store_share_use *u)
     return bytes;
 }
 
-/* @ns has messages. */
+/* A namespace is charged for the channels that its own eviction has emptied, or it would grow by them. */
+uint64_t store_evictable_bytes(const struct store_share_use *u)
+{
+    return history_bytes(u) + u->by_kind[STORE_KIND_EVICTED] + u->owed.bytes;
+}
+
+static bool backlogs_are_next(const struct store_share_use *u)
+{
+    return rules_backlogs_lose(u->owed.bytes, store_evictable_bytes(u) - u->owed.bytes);
+}
+
+static bool can_lose(const struct store_share_use *u)
+{
+    return u->messages != 0 || backlogs_are_next(u);
+}
+
+/* Returns false if @g has no backlog with messages of @standing. */
+static bool cut_backlogs_of(struct pool *p, struct store_group *g, uint32_t ns,
+                            enum backlog_standing standing, uint64_t bytes)
+{
+    const struct store_owed *owed = &g->shares[ns].use.owed;
+    if ((standing == BACKLOG_BEYOND ? owed->beyond : owed->bytes) == 0) return false;
+    uint64_t goal = above(g->bytes, bytes);
+    struct store_use before = {0};
+    if (!g->aside) before = store_group_enter(p->store, (uint32_t)(g - p->store->groups));
+    for (uint32_t n = 0; n < BATCH_MESSAGES && g->bytes > goal; n++, p->steps++) {
+        if (backlogs_can_release(g->backlogs))
+            backlogs_release(g->backlogs, 1);
+        else if (!backlogs_evict(g->backlogs, ns, standing))
+            break;
+    }
+    if (!g->aside) store_group_leave(p->store, (uint32_t)(g - p->store->groups), before);
+    return true;
+}
+
+/* Takes one batch from the largest backlogs of @ns, and frees about @bytes at most. */
+static void cut_backlogs(struct pool *p, uint32_t ns, enum backlog_standing standing,
+                         uint64_t bytes)
+{
+    if (p->aside) {
+        DUN_LIST_EACH (g, &p->store->asides, struct store_group, in_asides)
+            if (cut_backlogs_of(p, g, ns, standing, bytes)) return;
+    } else {
+        for (uint32_t i = 0; i < p->store->group_count; i++)
+            if (cut_backlogs_of(p, &p->store->groups[i], ns, standing, bytes)) return;
+    }
+    DUN_UNREACHABLE();
+}
+
+/* can_lose() holds for @ns. */
 static void evict_from(struct pool *p, uint32_t ns, uint64_t bytes)
 {
     const struct store_share_use *u = use_of(p->store, p->aside, ns);
     uint64_t all = history_bytes(u), longer = 0;
+    if (backlogs_are_next(u)) {
+        cut_backlogs(p, ns, BACKLOG_ALONE, bytes);
+        return;
+    }
     if (u->surplus > all / STORE_ALLOWANCE_SHARE && cut_some(p, ns, STORE_CUT_SURPLUS, bytes))
         return;
     for (uint32_t cut = STORE_CUT_SURPLUS; cut-- > 0;) {
@@ -134,14 +195,9 @@ static void evict_from(struct pool *p, uint32_t ns, uint64_t bytes)
 struct survey {
     uint32_t largest;      /* of the namespaces with messages; STORE_NS_NONE: there is none */
     uint32_t most_surplus; /* the namespace with the most of it */
+    uint32_t most_beyond;  /* likewise, for what backlogs keep beyond history_size */
     uint64_t surplus, empty;
 };
-
-/* A namespace is charged for the channels that its own eviction has emptied, or it would grow by them. */
-static uint64_t charged(const struct store_share_use *u)
-{
-    return u->bytes - u->by_kind[STORE_KIND_EMPTY];
-}
 
 static struct survey survey(const struct store *s, bool aside)
 {
@@ -150,11 +206,13 @@ static struct survey survey(const struct store *s, bool aside)
     uint64_t highest = 0;
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
         const struct store_share_use *u = use_of(s, aside, ns);
-        uint64_t rank = charged(u) + (s->namespaces[ns].evicted_last ? 0 : (uint64_t)1 << 62);
+        uint64_t rank =
+            store_evictable_bytes(u) + (s->namespaces[ns].evicted_last ? 0 : (uint64_t)1 << 62);
         v.empty += store_empty_bytes(u);
         v.surplus += u->surplus;
         if (u->surplus > use_of(s, aside, v.most_surplus)->surplus) v.most_surplus = ns;
-        if (u->messages == 0 || rank <= highest) continue;
+        if (u->owed.beyond > use_of(s, aside, v.most_beyond)->owed.beyond) v.most_beyond = ns;
+        if (!can_lose(u) || rank <= highest) continue;
         highest = rank;
         v.largest = ns;
     }
@@ -171,8 +229,14 @@ static uint64_t excess(const struct store *s, const struct survey *v, uint64_t l
 
 static void evict_some(struct pool *p, const struct survey *v, uint64_t bytes)
 {
-    if (v->surplus <= store_allowance(p->store) ||
-        !cut_some(p, v->most_surplus, STORE_CUT_SURPLUS, bytes))
+    uint64_t beyond = above(use_of(p->store, p->aside, v->most_beyond)->owed.beyond,
+                            p->store->max_memory / BEYOND_SHARE);
+    if (v->surplus > store_allowance(p->store) &&
+        cut_some(p, v->most_surplus, STORE_CUT_SURPLUS, bytes))
+        return;
+    if (beyond != 0 && v->most_beyond != v->largest)
+        cut_backlogs(p, v->most_beyond, BACKLOG_BEYOND, bytes < beyond ? bytes : beyond);
+    else
         evict_from(p, v->largest, bytes);
 }
 
@@ -206,8 +270,9 @@ bool store_forget_tombstone(struct store *s)
 static uint64_t own_bytes(const struct store_share_use *u, uint64_t limit)
 {
     uint64_t emptied = u->by_kind[STORE_KIND_EVICTED];
-    uint64_t values = charged(u) - emptied - history_bytes(u);
-    return charged(u) - above(emptied, limit / STORE_ALLOWANCE_SHARE) - above(values, limit / 2);
+    uint64_t charged = u->bytes - u->by_kind[STORE_KIND_EMPTY];
+    uint64_t values = charged - store_evictable_bytes(u);
+    return charged - above(emptied, limit / STORE_ALLOWANCE_SHARE) - above(values, limit / 2);
 }
 
 /* A reload may lower a limit by gigabytes, so later calls do the rest. */
@@ -218,7 +283,7 @@ static void keep_own_limit(struct store *s, uint32_t ns)
     if (limit == 0 || own_bytes(u, limit) <= limit) return;
     struct pool p = {.store = s};
     uint64_t before = s->evictions[ns].count;
-    while (own_bytes(u, limit) > less_slack(limit) && u->messages != 0 && p.steps < CALL_STEPS)
+    while (own_bytes(u, limit) > less_slack(limit) && can_lose(u) && p.steps < CALL_STEPS)
         evict_from(&p, ns, own_bytes(u, limit) - less_slack(limit));
     s->evictions[ns].limited += s->evictions[ns].count - before;
 }

@@ -1,10 +1,12 @@
 /* store/retention/refill.h: gives a group back the old messages that another peer still retains.
  * Why: a peer that ran with too little memory or history lacks them after its settings are corrected.
  * Retained messages are no logical state, so they are added while the group works, and nothing is replaced.
- * (1) A message is taken only if it comes just before the oldest one of its channel.
+ * (1) The history takes a message only if it comes just before the oldest one of its channel. Backlogs
+ *     take all that they are owed.
  * (2) No history comes back that an operation has removed. The donor has applied what the receiver had at
  *     the start, and each page says how far the donor was.
- * A page is the donor's last operation, then MESSAGE records (stream.h), newest first in each namespace. */
+ * A page is the donor's last operation, then MESSAGE records (stream.h), newest first in each namespace.
+ * Between them are the LACK records of backlog/copy.h. */
 #ifndef DUN_STORE_RETENTION_REFILL_H
 #define DUN_STORE_RETENTION_REFILL_H
 

@@ -3,28 +3,42 @@
 
 #include "base/arena.h"
 #include "base/assert.h"
+#include "store/backlog/backlog.h"
 #include "store/deletion.h"
+#include "store/tree.h"
 
 /* ---- walks ---- */
 
-void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count)
+void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count,
+                      bool with_owed)
 {
     DUN_ASSERT(namespace_count <= DUN_COUNT(w->next));
     *w = (struct store_walk){.group = g};
-    for (uint32_t ns = 0; ns < namespace_count; ns++)
+    for (uint32_t ns = 0; ns < namespace_count; ns++) {
         w->next[ns] = DUN_ITEM(dun_list_last(&g->shares[ns].msgs), struct store_msg, fifo);
+        w->owed_below[ns] = with_owed ? tree_head(g) + 1 : 0;
+    }
     dun_list_append(&g->walks, &w->link);
 }
 
 const struct store_msg *store_walk_next(struct store_walk *w)
 {
     DUN_ASSERT(w->group != NULL);
-    while (w->ns < DUN_COUNT(w->next) && w->next[w->ns] == NULL)
-        w->ns++;
-    if (w->ns == DUN_COUNT(w->next)) return NULL;
-    const struct store_msg *m = w->next[w->ns];
-    w->next[w->ns] = store_share_older(&w->group->shares[w->ns], m);
-    return m;
+    for (; w->ns < DUN_COUNT(w->next); w->ns++) {
+        const struct store_msg *m = w->next[w->ns];
+        uint64_t *below = &w->owed_below[w->ns];
+        const struct msg_entry *owed =
+            msg_set_before(backlogs_messages(w->group->backlogs, w->ns), *below);
+        if (owed != NULL && (m == NULL || owed->msg->seq > m->seq))
+            m = owed->msg;
+        else if (m != NULL)
+            w->next[w->ns] = store_share_older(&w->group->shares[w->ns], m);
+        else
+            continue;
+        if (m->seq < *below) *below = m->seq;
+        return m;
+    }
+    return NULL;
 }
 
 void store_walk_end(struct store_walk *w)
@@ -65,6 +79,7 @@ static void unlink_oldest(struct store_group *g, struct store_channel *c, bool e
     g->messages--;
     c->weight -= (uint32_t)(cost / STORE_HEAP_STEP);
     c->evicted = evicted;
+    if (c->in_tree) backlogs_left_history(g->backlogs, c, m);
     store_msg_unref(m);
 }
 
@@ -93,6 +108,23 @@ void store_retention_add(const struct store *s, struct store_group *g, struct st
         if (h->cuts[cut] == NULL) h->cuts[cut] = m;
 }
 
+struct store_msg *store_old_msg_copy(const struct store_old_msg *old, uint8_t ns)
+{
+    dun_arena_choose(ns + 1U);
+    struct store_msg *m = store_msg_create(old->channel, old->payload, NULL);
+    dun_arena_choose(0);
+    m->seq = old->seq;
+    m->prev_seq = old->prev_seq;
+    m->epoch = old->epoch;
+    m->time_ms = old->time_ms;
+    return m;
+}
+
+bool store_old_msg_is(const struct store_old_msg *old, const struct store_msg *m)
+{
+    return dun_slice_eq(old->channel, store_msg_origin(m)) && old->time_ms == m->time_ms;
+}
+
 bool store_retention_add_oldest(const struct store *s, struct store_group *g,
                                 struct store_channel *c, const struct store_old_msg *old,
                                 struct store_msg *after)
@@ -106,17 +138,13 @@ bool store_retention_add_oldest(const struct store *s, struct store_group *g,
     bool wanted = c->count < (spared ? DUN_HISTORY_SIZE_MAX : h->history_size);
     bool fits =
         next == NULL || (old->time_ms <= next->time_ms && (!c->in_tree || old->seq < next->seq));
-    if (!wanted || !fits) {
+    struct msg_entry *owed = msg_set_find(backlogs_messages(g->backlogs, c->ns), old->seq);
+    if (!wanted || !fits || (owed != NULL && !store_old_msg_is(old, owed->msg))) {
         c->evicted = wanted;
         return false;
     }
-    dun_arena_choose(c->ns + 1U);
-    struct store_msg *m = store_msg_create(old->channel, old->payload, NULL);
-    dun_arena_choose(0);
-    m->seq = old->seq;
-    m->prev_seq = old->prev_seq;
-    m->epoch = old->epoch;
-    m->time_ms = old->time_ms;
+    struct store_msg *m = owed != NULL ? store_msg_ref(owed->msg) : store_old_msg_copy(old, c->ns);
+    if (owed != NULL) backlogs_return_to_history(g->backlogs, c->ns, owed);
     store_share_leave(g, c);
     store_channel_push_oldest(c, m);
     dun_list_insert_after(after != NULL ? &after->fifo : dun_list_ring(&h->msgs), &m->fifo);

@@ -27,6 +27,10 @@ struct store_old_msg {
     bool in_tree;
 };
 
+/* Returns a message like @old for the namespace @ns, with one reference. */
+struct store_msg *store_old_msg_copy(const struct store_old_msg *old, uint8_t ns);
+/* Returns false if @m, which has the offset of @old, is another message. Only a faulty peer sends such. */
+bool store_old_msg_is(const struct store_old_msg *old, const struct store_msg *m);
 /* Keeps a copy of @old, which comes just before the oldest message of @c. In the namespace's list it
  * follows @after, or is the first. Returns false if that is no place for it, or if @c has enough. */
 bool store_retention_add_oldest(const struct store *s, struct store_group *g,
@@ -39,9 +43,12 @@ struct store_walk {
     struct dun_list_node link; /* in the group's walks */
     struct store_group *group; /* NULL: another group has taken its place, which ends the walk */
     struct store_msg *next[STORE_NAMESPACES_MAX];
+    /* It includes the messages that only backlogs keep, below these offsets. 0: none. */
+    uint64_t owed_below[STORE_NAMESPACES_MAX];
     uint32_t ns; /* those below it are done */
 };
-void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count);
+void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count,
+                      bool with_owed);
 const struct store_msg *store_walk_next(struct store_walk *w); /* NULL at the end */
 void store_walk_end(struct store_walk *w);
 

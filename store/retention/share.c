@@ -71,6 +71,21 @@ static void add_bytes(struct store_group *g, uint8_t ns, uint64_t bytes)
     if (g->totals != NULL) g->totals[ns].bytes += bytes;
 }
 
+static void add_owed(struct store_owed *sum, struct store_owed change, uint64_t sign)
+{
+    sum->bytes += sign * change.bytes;
+    sum->messages += sign * change.messages;
+    sum->beyond += sign * change.beyond;
+}
+
+void store_share_add_owed(struct store_group *g, uint8_t ns, struct store_owed change)
+{
+    g->bytes += change.bytes;
+    add_bytes(g, ns, change.bytes);
+    add_owed(&g->shares[ns].use.owed, change, plus);
+    if (g->totals != NULL) add_owed(&g->totals[ns].owed, change, plus);
+}
+
 void store_share_set_value(struct store_group *g, struct store_channel *c, struct store_msg *m,
                            uint64_t ttl_ms)
 {
@@ -106,7 +121,8 @@ static void add_group(struct store_share_use *totals, const struct store_group *
 {
     for (size_t ns = 0; ns < STORE_SHARES && totals != NULL; ns++) {
         const struct store_share_use *u = &g->shares[ns].use;
-        if (u->channels == 0) continue;
+        if (u->bytes == 0) continue;
+        add_owed(&totals[ns].owed, u->owed, sign);
         totals[ns].bytes += sign * u->bytes;
         totals[ns].channels += sign * u->channels;
         totals[ns].messages += sign * u->messages;
@@ -133,8 +149,11 @@ void store_share_check(const struct store_group *g)
         add_channel(&sums[c->ns], c, bytes_of(c), plus);
         sums[c->ns].bytes += store_value_bytes(&g->values, c);
     }
-    for (size_t ns = 0; ns < STORE_SHARES; ns++)
+    for (size_t ns = 0; ns < STORE_SHARES; ns++) {
+        sums[ns].owed = g->shares[ns].use.owed; /* backlogs_check() has its own sums */
+        sums[ns].bytes += sums[ns].owed.bytes;
         DUN_ASSERT(memcmp(&sums[ns], &g->shares[ns].use, sizeof sums[ns]) == 0);
+    }
 }
 
 void store_share_check_totals(const struct store *s)

@@ -29,8 +29,15 @@ enum store_queue {
     STORE_QUEUES
 };
 
+/* What backlogs take beside the history; see backlog/backlog.h. */
+struct store_owed {
+    uint64_t bytes, messages;
+    uint64_t beyond; /* the bytes of the messages beyond history_size */
+};
+
 struct store_share_use {
-    uint64_t bytes; /* of channels, messages and values */
+    uint64_t bytes; /* of channels, messages, values and backlogs */
+    struct store_owed owed;
     uint64_t channels, messages;
     uint64_t by_kind[STORE_KINDS]; /* bytes of the channels of that kind, with their messages */
     uint64_t surplus;              /* the same of those with more messages than history_size */
@@ -86,6 +93,8 @@ void store_share_queue(struct store_group *g, struct store_channel *c, enum stor
 /* As store_value_set(), or store_value_remove() if @m is NULL. */
 void store_share_set_value(struct store_group *g, struct store_channel *c, struct store_msg *m,
                            uint64_t ttl_ms);
+/* The numbers of @change wrap around for a decrease. */
+void store_share_add_owed(struct store_group *g, uint8_t ns, struct store_owed change);
 /* Gives @c its namespace, if a reload has added that since. */
 void store_share_adopt(const struct store *s, struct store_group *g, struct store_channel *c);
 /* From now on @g counts in @totals, by namespace, or nowhere if that is NULL. */

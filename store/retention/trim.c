@@ -1,12 +1,14 @@
 /* store/retention/trim.c: removes the messages that their namespace no longer asks for; see store_trim(). */
 #include "base/assert.h"
+#include "store/backlog/backlog.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
 
 enum {
     TRIM_BATCH = 1000, /* messages per hold of a guard, so a reader waits for microseconds only */
     SWEEP_MAX = 8192,  /* channels and messages that one store_trim() spends on a sweep */
-    AGE_BATCHES_MAX = 512, /* in one store_trim(); more than a second of publishes */
+    OWED_BATCHES_MAX = 128, /* of messages that leave backlogs in one store_trim() */
+    AGE_BATCHES_MAX = 512,  /* in one store_trim(); more than a second of publishes */
 };
 
 static void expire_tombstones(struct store *s, uint64_t now_ms)
@@ -18,6 +20,13 @@ static void expire_tombstones(struct store *s, uint64_t now_ms)
         if (e == NULL || now_ms < e->added_ms + STORE_TOMBSTONE_MS) return;
         store_forget_tombstone(s);
     }
+}
+
+static bool owed_has_expired(const struct store *s, const struct store_group *g, uint32_t ns)
+{
+    const struct msg_entry *e = msg_set_after(backlogs_messages(g->backlogs, ns), 0);
+    return e != NULL &&
+           store_is_expired(e->msg->time_ms, s->namespaces[ns].history_ttl_ms, g->trimmed_ms);
 }
 
 /* Takes the next step of the pass that fits the channels to changed namespaces. A channel that is
@@ -39,6 +48,8 @@ static void sweep(struct store *s, uint32_t group)
         if (!store_retention_exceeds(s, g, c))
             w->next = store_channel_of(dun_list_next(&g->order, &c->order));
     }
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+        if (owed_has_expired(s, g, ns)) return;
     if (w->next == NULL) w->done = w->begun;
 }
 
@@ -57,6 +68,29 @@ static void expire(struct store *s, uint32_t group, uint32_t ns, uint64_t max)
         struct store_use before = store_group_enter(s, group);
         for (int n = 0; n < TRIM_BATCH && has_expired(s, g, ns); n++, s->expired++)
             store_retention_pop(g, store_share_oldest(&g->shares[ns])->owner, false);
+        store_group_leave(s, group, before);
+    }
+}
+
+/* As expire(), for backlogs. */
+static void expire_owed(struct store *s, uint32_t group, uint32_t ns, uint64_t max)
+{
+    struct store_group *g = &s->groups[group];
+    for (uint64_t gone = 0; gone < max && owed_has_expired(s, g, ns); gone += TRIM_BATCH) {
+        struct store_use before = store_group_enter(s, group);
+        for (int n = 0; n < TRIM_BATCH && owed_has_expired(s, g, ns); n++)
+            backlogs_expire_oldest(g->backlogs, ns);
+        store_group_leave(s, group, before);
+    }
+}
+
+/* Operations do this too, but a long backlog may be acknowledged or abandoned by the last of them. */
+static void release_owed(struct store *s, uint32_t group)
+{
+    struct backlogs *all = s->groups[group].backlogs;
+    for (int batch = 0; batch < OWED_BATCHES_MAX && backlogs_can_release(all); batch++) {
+        struct store_use before = store_group_enter(s, group);
+        backlogs_release(all, TRIM_BATCH);
         store_group_leave(s, group, before);
     }
 }
@@ -86,11 +120,13 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
     bool shrinks = store_group_shrinks(s, g), replicated = group < s->replicated_count;
     g->trimmed_ms = now_ms;
     store_group_free_discarded(s);
+    release_owed(s, group);
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
         struct store_share *h = &g->shares[ns];
         memmove(h->removed_then, h->removed_then + 1, sizeof h->removed_then - sizeof h->removed);
         h->removed_then[DUN_COUNT(h->removed_then) - 1] = h->removed;
         /* With a shorter history_ttl, most of the store may expire at once. */
+        expire_owed(s, group, ns, shrinks ? SWEEP_MAX : UINT64_MAX);
         expire(s, group, ns, shrinks ? SWEEP_MAX : UINT64_MAX);
         if (replicated && s->namespaces[ns].name[0] == '@') age_tree(s, group, h);
     }

@@ -222,12 +222,11 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
     return DUN_E_MALFORMED;
 }
 
-void sessions_apply(const struct store *s, struct store_group *g, const struct store_op *op,
-                    struct store_result *out, struct dun_buf *publishes)
+void sessions_apply(struct store_group *g, const struct store_op *op, struct store_result *out,
+                    struct dun_buf *publishes)
 {
     struct dun_slice channel = op->publish.channel;
     struct mp_reader in = mp_reader(op->publish.data);
-    if (g->sessions == NULL) g->sessions = session_table_create(s->hash_key);
     struct session_run run = {.table = g->sessions,
                               .fence = &op->publish.options.fence,
                               .root = dun_slice(channel.data, pattern_root_len(channel)),

@@ -13,7 +13,7 @@ dun_err sessions_admit(struct store_group *g, const struct store_fence *fence);
 void sessions_published(struct store_group *g, const struct store_fence *fence); /* for (3) */
 /* Carries out the commands of @op, and sets out->err and out->seq. Appends the wills and notices that the
  * caller must publish to @publishes, each an encoded operation as msgpack bytes. */
-void sessions_apply(const struct store *s, struct store_group *g, const struct store_op *op,
-                    struct store_result *out, struct dun_buf *publishes);
+void sessions_apply(struct store_group *g, const struct store_op *op, struct store_result *out,
+                    struct dun_buf *publishes);
 
 #endif

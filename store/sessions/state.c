@@ -49,6 +49,8 @@ static void leave_share(struct session_states *all, struct session_sub *sub)
     struct session_share *share = sub->share;
     leave_slots(all, sub);
     dun_list_remove(&sub->in_share);
+    share->claimants -= sub->is_claimant;
+    if (share->claimants == 0) backlog_claim_drop(all->backlogs, &share->claim);
     if (--share->member_count != 0) return;
     dun_list_remove(&share->in_changed);
     dun_map_remove(&all->shares, &share->node);
@@ -124,6 +126,7 @@ void session_sub_remove(struct session_states *all, struct session_sub *sub)
     uint32_t i = lower_bound(s, sub->id);
     memmove(s->subs + i, s->subs + i + 1, (--s->sub_count - i) * sizeof(struct session_sub *));
     if (sub->share != NULL) leave_share(all, sub);
+    backlog_claim_drop(all->backlogs, &sub->claim);
     s->sub_bytes -= session_sub_bytes(session_sub_filter(sub));
     all->bytes -= sub_cost(sub);
     dun_free(sub);

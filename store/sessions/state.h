@@ -8,17 +8,20 @@
 
 #include "base/map.h"
 #include "base/u16_set.h"
+#include "store/backlog/claim.h"
 #include "store/sessions/command.h"
 
 struct session_sub {
     struct session_state *state;
     struct session_share *share; /* NULL: it is an ordinary subscription */
     struct dun_list_node in_share;
-    uint64_t seq; /* its client has acknowledged all messages up to this offset */
+    uint64_t seq;               /* its client has acknowledged all messages up to this offset */
+    struct backlog_claim claim; /* local; a member has that of its share instead */
     uint32_t id, identifier;
     uint16_t len;
     uint8_t options;
-    bool owes_values;
+    bool owes_values : 1;
+    bool is_claimant : 1; /* it counts in the claimants of its share */
     uint8_t filter[];
 };
 
@@ -36,6 +39,8 @@ struct session_share {
     struct dun_list_node in_changed;
     struct dun_list members;
     uint32_t member_count;
+    uint32_t claimants;         /* its members with QoS 1 */
+    struct backlog_claim claim; /* local */
     struct session_slot slots[SESSION_SLOTS];
 };
 
@@ -56,6 +61,7 @@ struct session_state {
 struct session_states {
     struct session_state **heap;
     uint32_t heap_count, heap_cap;
+    struct backlogs *backlogs; /* of the group */
     struct dun_map shares;
     struct dun_list changed; /* shares whose slots are yet to be lent; empty between operations */
     uint64_t bytes;

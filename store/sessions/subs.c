@@ -21,6 +21,7 @@ dun_err session_subscribe(struct session_run *run, struct session_record *r,
         sub->identifier = (uint32_t)e->identifier;
         sub->owes_values = (e->flags & SESSION_OWES_VALUES) != 0;
         raise_to(run, &sub->seq, e->seq);
+        session_claim(t, sub);
         return DUN_OK;
     }
     if (run->fence->state_full && s->expiry_s != 0) {
@@ -59,6 +60,7 @@ void session_save(struct session_run *run, const struct session_entry *e)
     } else if (sub != NULL && sub->share != NULL && e->slot < SESSION_SLOTS) {
         save_slot(run, sub, e);
     }
+    if (sub != NULL) session_claim(run->table, sub);
 }
 
 /* ---- lending ---- */

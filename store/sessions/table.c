@@ -193,7 +193,32 @@ dun_err session_add_sub(struct session_table *t, struct session_record *r,
     *out = session_sub_add(&t->states, session_state_of(t, r), e);
     if (*out == NULL) return DUN_E_MALFORMED;
     if (is_shared) session_share_join(&t->states, share, hash, *out);
+    session_claim(t, *out);
     return DUN_OK;
+}
+
+void session_claim(const struct session_table *t, struct session_sub *sub)
+{
+    enum { OPTION_QOS = 3 };
+    struct session_share *share = sub->share;
+    struct backlog_claim *claim = share != NULL ? &share->claim : &sub->claim;
+    struct dun_slice filter = session_sub_filter(sub);
+    bool is_owed = (sub->options & OPTION_QOS) != 0;
+    uint64_t seq = share != NULL ? UINT64_MAX : sub->seq;
+    if (share != NULL) {
+        share->claimants = share->claimants - sub->is_claimant + is_owed;
+        sub->is_claimant = is_owed;
+        is_owed = share->claimants != 0;
+        for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+            if (share->slots[i].seq < seq) seq = share->slots[i].seq;
+        (void)dun_slice_take(&filter, '/'); /* the prefix, and then the share's name */
+        (void)dun_slice_take(&filter, '/');
+    }
+    if (is_owed)
+        backlog_claim_set(t->states.backlogs, claim, session_key_of(sub->state->record).root,
+                          filter, seq);
+    else
+        backlog_claim_drop(t->states.backlogs, claim);
 }
 
 /* ---- the table ---- */

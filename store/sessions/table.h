@@ -79,6 +79,8 @@ void session_schedule(struct session_table *t, struct session_record *r); /* it 
  * Errors: DUN_E_FULL the share has SESSION_MEMBERS_MAX members; DUN_E_MALFORMED. */
 dun_err session_add_sub(struct session_table *t, struct session_record *r,
                         const struct session_entry *e, struct session_sub **out) DUN_MUST_USE;
+/* Tells the backlogs what @sub, or its share, is owed. Call it after its QoS or a position has changed. */
+void session_claim(const struct session_table *t, struct session_sub *sub);
 
 /* An order of a share's members that does not depend on how a peer got its copy. */
 static inline bool session_member_precedes(const struct session_sub *a, const struct session_sub *b)

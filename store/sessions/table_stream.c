@@ -184,7 +184,7 @@ static struct session_sub *read_member(struct mp_reader *in, const struct sessio
 static bool read_share(struct mp_reader *in, const struct session_table *t)
 {
     enum { COUNT = SESSION_SLOTS * SLOT_ELEMENTS };
-    const struct session_sub *member = read_member(in, t);
+    struct session_sub *member = read_member(in, t);
     if (member == NULL || mp_read_array(in, COUNT) != COUNT) return false;
     struct session_share *share = member->share;
     for (struct session_slot *s = share->slots; s < share->slots + SESSION_SLOTS; s++) {
@@ -198,6 +198,7 @@ static bool read_share(struct mp_reader *in, const struct session_table *t)
         s->holder = holder;
         s->is_recalled = is_recalled && holder != NULL;
     }
+    session_claim(t, member);
     return mp_ok(in);
 }
 

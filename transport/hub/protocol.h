@@ -105,6 +105,8 @@ struct protocol {
     /* In a tree: messages after the cursor are lost, and it goes on with those that are left. The same loss
      * may be reported again. NULL: a loss ends the subscription, by restart(). */
     void (*passed)(struct sub *sub, const struct sub_gap *gap);
+    /* Returns true if the store keeps a backlog for @sub (store/backlog/README.md). May be NULL. */
+    bool (*has_backlog)(const struct sub *sub);
     /* Called between two messages, about once in SESSION_STRIDE bytes of output. May be NULL. */
     void (*stride)(struct session *s);
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no

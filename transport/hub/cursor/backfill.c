@@ -132,7 +132,8 @@ bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
                              .count_max = EDGE_PAGE_COUNT_MAX,
                              .bytes_max = step_bytes(b),
                              .from_source = true,
-                             .survivors = takes_survivors(b)};
+                             .survivors = takes_survivors(b),
+                             .owed = sub_has_backlog(sub)};
     if (held && pager_fetch(&b->pager, sub->channel, &step)) return true;
     fail(b);
     return false;

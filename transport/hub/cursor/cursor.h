@@ -17,6 +17,7 @@ struct sub_extra {
     struct dun_blob *filter;    /* of messages, see filter.h; NULL: it gets all */
     struct dun_blob *chan_info; /* JSON of its token; NULL = none */
     struct dun_blob *data;      /* JSON for the answer to its subscribe; likewise */
+    uint64_t repeats_after;     /* the round that it owes has only the values after this offset */
 };
 
 /* Where the next message of a subscription comes from. sub.c has the table of legal moves. */
@@ -72,6 +73,11 @@ struct sub {
 static inline bool sub_is_plain(const struct sub *sub)
 {
     return !sub->owed.gaps && !sub->owed.numbers;
+}
+
+static inline bool sub_has_backlog(const struct sub *sub)
+{
+    return sub->owner->proto->has_backlog != NULL && sub->owner->proto->has_backlog(sub);
 }
 
 /* The subscriptions of a channel. @c may be NULL. */

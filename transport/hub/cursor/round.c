@@ -145,6 +145,19 @@ static void follow_pass(struct round *r)
     }
 }
 
+/* Ends the round before a stretch that the history has lost, since only the cursor reads the backlog. The
+ * values that the round has left out may have had QoS 0, so those follow in another. */
+static void leave_to_backlog(struct round *r)
+{
+    if (r->owed > r->after && !r->sub->repeats) {
+        r->sub->repeats = true;
+        sub_extra(r->sub)->repeats_after = r->after;
+    }
+    r->top = r->after;
+    r->more = false;
+    r->ends_early = true;
+}
+
 /* The history has lost messages of the pass, up to @gone. Returns false if the round must end. */
 static bool skip_loss(struct round *r, uint64_t gone)
 {
@@ -154,6 +167,10 @@ static bool skip_loss(struct round *r, uint64_t gone)
         "if this recurs, raise history_meta_ttl or store.max_memory"};
     const struct hub_channel *c = r->sub->channel;
     uint64_t end;
+    if (r->kind == LOG_NO_ROUND && sub_has_backlog(r->sub)) {
+        leave_to_backlog(r);
+        return true;
+    }
     if (r->kind == LOG_ROUND_CHANGES) hub_warn(r->sub->owner->hub, &restarted, hub_channel_name(c));
     if (!r->is_first || r->kind == LOG_ROUND_CHANGES ||
         !hub_is_pattern(c->ns, hub_channel_name(c)) || !rules_round_outlasts_history())
@@ -284,7 +301,7 @@ static struct store_msg *peek(struct round *r)
             if (!log_is_hole(p->msgs[r->at]) && is_wanted(r, p->msgs[r->at])) return p->msgs[r->at];
         if (r->kind == LOG_NO_ROUND) r->after = p->to;
     }
-    if (!r->more && r->is_first) follow_pass(r);
+    if (!r->more && r->is_first && !r->ends_early) follow_pass(r);
     return NULL;
 }
 
@@ -359,7 +376,8 @@ bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
 void round_repeat_values(struct sub *sub)
 {
     sub->repeats = false;
-    round_begin(sub, LOG_ROUND_VALUES, sub->epoch, 0, sub->seq)->is_first = true;
+    round_begin(sub, LOG_ROUND_VALUES, sub->epoch, sub->extra->repeats_after, sub->seq)->is_first =
+        true;
 }
 
 enum round_start round_start_of(const struct sub *sub)
@@ -433,7 +451,7 @@ static void finish_round(struct round *r)
     replace(&r->pager.visited, NULL);
     replace(&r->pager.held, NULL);
     r->kind = LOG_NO_ROUND;
-    r->is_first = r->skipped = false;
+    r->is_first = r->skipped = r->ends_early = false;
     if (sub->owed.conflated) return; /* it still needs the floor */
     sub_set_state(sub, parts_of(r) != NULL ? CURSOR_PARTS : CURSOR_LOG);
     if (sub->state == CURSOR_PARTS) release_idle_parts(sub->extra->parts);

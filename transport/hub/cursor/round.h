@@ -6,6 +6,7 @@
  * - A stretch then has the messages that followed, in their order, up to the last such replacement. A
  *   pattern's stretches go on until its log in memory reaches back to them.
  * - If the history has lost a part of a pattern's stretch, a pass of the changed channels takes its place.
+ *   For a subscription with a backlog, the round ends there instead.
  * A pattern over a feed (parts.h) does all this part by part.
  *
  * A conflated cursor that is far behind gets a pass of the newest messages in the tree. Those may be
@@ -54,6 +55,7 @@ struct round {
     bool more;            /* another page follows */
     bool holds_value;     /* pager.held is from the first pass */
     bool skipped;         /* see (2) */
+    bool ends_early;      /* its cursor goes on from a backlog */
     bool is_early;        /* the batch is the early messages of a window, and may still grow */
     bool narrowed;        /* the socket takes little output */
     enum hub_gap loss;

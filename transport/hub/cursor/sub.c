@@ -114,6 +114,7 @@ void sub_repeat_values(struct sub *sub)
 {
     DUN_ASSERT(sub->owed.restart && !sub->owed.conflated && sub->state != CURSOR_PLACING);
     sub->repeats = true;
+    if (sub->extra->repeats_after != 0) sub_extra(sub)->repeats_after = 0;
     sub_fall_behind(sub);
 }
 

@@ -168,6 +168,12 @@ void mqtt_report_gap(const struct mqtt_conn *c, struct mqtt_sub *ms, enum hub_ga
     mqtt_log(c, "mqtt_gap", mqtt_sub_filter(ms), (struct mqtt_problem){.why = why});
 }
 
+bool mqtt_has_backlog(const struct sub *cursor)
+{
+    const struct mqtt_sub *ms = mqtt_sub_of(cursor);
+    return ms->position != NULL && (ms->options & MQTT_OPTION_QOS) != 0;
+}
+
 void mqtt_passed(struct sub *cursor, const struct sub_gap *gap)
 {
     struct mqtt_sub *ms = mqtt_sub_of(cursor);

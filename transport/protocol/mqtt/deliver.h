@@ -10,6 +10,7 @@
 /* The functions of struct protocol, and the encoding that any subscriber needs to have. */
 bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m);
 const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct store_msg *m);
+bool mqtt_has_backlog(const struct sub *cursor);
 void mqtt_passed(struct sub *cursor, const struct sub_gap *gap);
 extern const struct hub_encoding mqtt_payload_encoding;
 

@@ -355,6 +355,7 @@ static void begin(struct session *s, bool over_ws)
                                              .may_send = mqtt_may_send,
                                              .begin_message = mqtt_begin_message,
                                              .passed = mqtt_passed,
+                                             .has_backlog = mqtt_has_backlog,
                                              .identify = identify,
                                              .device = device,
                                              .disconnect = disconnect,

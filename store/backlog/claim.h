@@ -1,0 +1,31 @@
+/* store/backlog/claim.h: how a stored subscription says which messages it is owed; see README.md.
+ * Only the files of store/ may include this. */
+#ifndef DUN_STORE_BACKLOG_CLAIM_H
+#define DUN_STORE_BACKLOG_CLAIM_H
+
+#include "base/min_heap.h"
+#include "base/slice.h"
+
+struct backlogs;
+
+/* Zero-initialise to start. */
+struct backlog_claim {
+    struct backlog *backlog;      /* NULL: it claims nothing */
+    struct dun_min_node position; /* it is owed the messages after this key */
+};
+
+/* Claims the messages after @seq that match @filter in the tree @root. A claim keeps its filter until it is
+ * dropped. An invalid filter is owed nothing. */
+void backlog_claim_set(struct backlogs *all, struct backlog_claim *claim, struct dun_slice root,
+                       struct dun_slice filter, uint64_t seq);
+void backlog_claim_drop(struct backlogs *all, struct backlog_claim *claim); /* if it has any */
+
+struct backlog_lag {
+    uint64_t messages;  /* that this peer keeps for the claim */
+    uint64_t oldest_ms; /* the group's clock at the first of them; 0: there is none */
+};
+
+/* Reader. */
+struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim);
+
+#endif
