@@ -33,6 +33,8 @@ enum format {
     FORMAT_RELAY_ASK,     /* the bus message BUS_RELAY_ASK, which earlier releases ignore */
     FORMAT_BACKLOGS,      /* owed messages in streams and pages; see store/backlog/ */
     FORMAT_STATE_USERS,   /* the state's memory is charged to users */
+    FORMAT_DISK_4,        /* the version of the data files that may hold this level's records */
+    FORMAT_PRUNE,         /* the command SESSION_PRUNE */
     FORMATS
 };
 

@@ -31,19 +31,29 @@ bool groups_cluster_id_is_stored(const struct groups *groups)
            (groups->shared.journal == NULL || journal_cluster_is_synced(groups->shared.journal));
 }
 
-/* Returns the disk format of our history's level. */
-static uint32_t allowed_format(const struct groups *groups)
+static uint32_t disk_format_of(uint32_t level)
 {
-    return format_is_allowed(FORMAT_DISK_3, groups_own_level(groups)) ? 3 : JOURNAL_FORMAT_WITH_ID;
+    if (format_is_allowed(FORMAT_DISK_4, level)) return 4;
+    return format_is_allowed(FORMAT_DISK_3, level) ? 3 : JOURNAL_FORMAT_WITH_ID;
 }
 
+/* Other groups may have a level's records before our copy of group 0 has the level, and an earlier
+ * release would take them for damage. So the level in the gossip counts too. */
+static uint32_t allowed_format(const struct groups *groups)
+{
+    return disk_format_of(groups_have_history(groups) ? groups_level(groups) : FORMAT_LEVEL_NONE);
+}
+
+/* Edges act on this level, so it must not fall while the next one is on its way to the disk. */
 uint32_t groups_level_to_announce(const struct groups *groups)
 {
     const struct journal *journal = groups->shared.journal;
     if (!groups->local->state.has_history) return FORMAT_LEVEL_NONE;
-    if (journal == NULL || journal_synced_format(journal) >= allowed_format(groups))
-        return groups_own_level(groups);
-    return format_level_at_founding(groups->shared.cluster);
+    uint32_t level = groups_own_level(groups);
+    while (journal != NULL && level > format_level_at_founding(groups->shared.cluster) &&
+           journal_synced_format(journal) < disk_format_of(level))
+        level--;
+    return level;
 }
 
 static void describe_cluster_to_journal(struct groups *groups)

@@ -298,7 +298,8 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
     *out = (struct change_verdict){0};
     /* A voter of an older release would take the request for its own level, and report success. */
     if (c->type == CHANGE_UPGRADE && groups_level(&n->groups) < n->local.state.level_max &&
-        edge_client_is_ready(e->client) && !level_is_known_to_all(&n->peers, out))
+        edge_client_is_ready(e->client) &&
+        !level_is_known_to_all(&n->peers, n->local.state.level_max, out))
         return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
         if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* we are switching voters */

@@ -7,22 +7,20 @@
 
 enum { REQUEST_MS = 10000 }; /* outlasts a change of the primary */
 
-bool level_is_known_to_all(const struct peers *peers, struct change_verdict *out)
+bool level_is_known_to_all(const struct peers *peers, uint32_t level, struct change_verdict *out)
 {
     char name[DUN_NAME_MAX + 1];
-    if (!releases_find_older(peers, peers->local->state.level_max, name) ||
-        !rules_level_waits_for_all())
-        return true;
+    if (!releases_find_older(peers, level, name) || !rules_level_waits_for_all()) return true;
     return change_refuse(out, "old_voter", "%s runs an older release; upgrade all peers first",
                          name);
 }
 
 /* A voter that is down may have an older release installed. */
-static bool may_raise(const struct voters *voters, struct change_verdict *out)
+static bool may_raise(const struct voters *voters, uint32_t level, struct change_verdict *out)
 {
     const struct groups *groups = voters->groups;
     struct meta m;
-    if (!level_is_known_to_all(voters->peers, out)) return false;
+    if (!level_is_known_to_all(voters->peers, level, out)) return false;
     for (uint32_t k = 0; k < groups->voters.count; k++) {
         const char *name = groups->voters.names[k];
         if (!gossip_find_live(voters->peers, name, &m) || !m.state.ready ||
@@ -66,17 +64,18 @@ void level_ask(struct voters *voters, bool dry_run, struct change_verdict *out)
                       voters->local->name);
     } else if (groups_level(voters->groups) >= newest) {
         out->done = is_stored_by_voters(voters, newest);
-    } else if (may_raise(voters, out) && !dry_run) {
+    } else if (may_raise(voters, newest, out) && !dry_run) {
         voters->level_until_ms = voters->shared->now_ms + REQUEST_MS;
         schedule_heartbeat_now(voters->schedule, voters->shared->now_ms);
     }
 }
 
+/* A peer of an earlier release asks for the newest level that it knows. */
 void level_receive(struct voters *voters, uint64_t level)
 {
     struct change_verdict unused;
-    if (level == voters->local->state.level_max && level > groups_own_level(voters->groups) &&
-        may_raise(voters, &unused))
+    if (level <= voters->local->state.level_max && level > groups_own_level(voters->groups) &&
+        may_raise(voters, (uint32_t)level, &unused))
         pending_record_level(voters, (uint32_t)level);
 }
 
@@ -86,7 +85,7 @@ void level_tick(struct voters *voters)
     uint32_t newest = voters->local->state.level_max;
     if (voters->shared->now_ms >= voters->level_until_ms) return;
     /* The operator may have been told of this refusal, so the request must not outlast it. */
-    if (groups_level(voters->groups) >= newest || !may_raise(voters, &unused)) {
+    if (groups_level(voters->groups) >= newest || !may_raise(voters, newest, &unused)) {
         voters->level_until_ms = 0;
         return;
     }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "cluster/format.h"
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
@@ -175,7 +176,7 @@ static void print_plan(const struct run *r)
                dry ? "Would upgrade" : "Upgrading", to);
     else
         printf("%s the voters from %s to %s.\n", dry ? "Would change" : "Changing", from, to);
-    if (r->request->upgrade && field(r->result, "format_level").len == 0)
+    if (r->request->upgrade && field_u64(r->result, "format_level") < FORMAT_LEVEL_NEWEST)
         printf("%s runs an earlier release than this tool, so this concerns only the upgrade to "
                "that release. dunlin status shows what each peer runs.\n",
                r->http.url);

@@ -6,6 +6,11 @@
 static const char first_line[] = "Dunlin backup 1\n";
 enum { LINE_BYTES = sizeof first_line - 1, VERSION_AT = LINE_BYTES - 2 };
 
+/* From this disk format on, it is also the backup's version. So a release that could not open the
+ * files refuses the backup, before it has replaced anything. */
+enum { FORMAT_AS_VERSION = 4 };
+_Static_assert(JOURNAL_FORMAT <= 9, "the version is one digit");
+
 static const enum journal_record records[] = {[BACKUP_FILE] = JOURNAL_FILE,
                                               [BACKUP_BYTES] = JOURNAL_CHUNK,
                                               [BACKUP_SUMMARY] = JOURNAL_CHUNK,
@@ -36,7 +41,8 @@ void backup_write(struct backup_stream *s, struct backup_item item, struct dun_b
 {
     DUN_ASSERT(item.bytes.len <= BACKUP_CHUNK_BYTES);
     if (item.type == BACKUP_START) {
-        dun_buf_str(out, first_line);
+        uint32_t version = item.summary.format >= FORMAT_AS_VERSION ? item.summary.format : 1;
+        dun_buf_printf(out, "%.*s%u\n", VERSION_AT, first_line, version);
         return;
     }
     size_t start = journal_record_begin(out, records[item.type]);
@@ -52,7 +58,9 @@ static dun_err read_start(struct dun_slice bytes)
     size_t known = bytes.len < VERSION_AT ? bytes.len : VERSION_AT;
     if (known != 0 && memcmp(bytes.data, first_line, known) != 0) return DUN_E_UNKNOWN;
     if (bytes.len < LINE_BYTES) return DUN_E_MORE;
-    return memcmp(bytes.data, first_line, LINE_BYTES) == 0 ? DUN_OK : DUN_E_VERSION;
+    int version = bytes.data[VERSION_AT] - '0';
+    bool is_known = version == 1 || (version >= FORMAT_AS_VERSION && version <= JOURNAL_FORMAT);
+    return is_known && bytes.data[VERSION_AT + 1] == '\n' ? DUN_OK : DUN_E_VERSION;
 }
 
 static bool is_journal_name(struct dun_slice text)

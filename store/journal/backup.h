@@ -15,6 +15,7 @@ struct backup_summary {
     uint64_t wall_ms; /* when the backup was taken; 0: it has no summary */
     struct dun_id cluster;
     uint64_t messages, groups; /* as in struct journal_report */
+    uint32_t format;           /* likewise; only a writer sets it */
 };
 
 /* A stream is START, then for each file FILE and its BYTES, then DONE. From release 0.4.0 on, a

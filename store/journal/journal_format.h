@@ -10,7 +10,7 @@
 #include "base/mp.h"
 
 enum {
-    JOURNAL_FORMAT = 3,         /* the newest */
+    JOURNAL_FORMAT = 4,         /* the newest */
     JOURNAL_FORMAT_WITH_ID = 2, /* the first that holds a cluster id */
     JOURNAL_HEADER_SIZE = 64,
     JOURNAL_LENGTH_SIZE = 4,   /* before a record's body */

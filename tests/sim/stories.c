@@ -74,6 +74,7 @@ static const struct sim_schedule stories[] = {
     {"wrong_clock", sim_wrong_clock},
     {"upgrade_waits_for_all", sim_upgrade_waits_for_all},
     {"upgrade_outlives_faults", sim_upgrade_outlives_faults},
+    {"upgrade_level_by_level", sim_upgrade_level_by_level},
     {"founded_beside_older", sim_founded_beside_older},
     {"older_peer_stays_out", sim_older_peer_stays_out},
     {"files_without_id", sim_files_without_id},

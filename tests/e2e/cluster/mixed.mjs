@@ -2,7 +2,7 @@
 // restart, and so is the way back. Where two releases do not understand each other, both say so.
 // Release 0.3.0 takes part too, because a cluster may still be at its format level.
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { MQTT_FLAGS, expectMqttState, makeMqttState } from '../../samples/mqtt_state.mjs';
 import { sdkClient } from '../lib/client.mjs';
 import { checkStore, expectAll, useDirectory } from '../lib/disk.mjs';
@@ -41,6 +41,9 @@ async function expectVersions(old, peers) {
 
 /** A peer that cannot read its files copies the history from the others, so only its log shows the fault. */
 const readItsFiles = (peer) => peer.logged(/ disk_read .*state=complete/);
+
+const filesOf = ({ dir }) =>
+  readdirSync(dir).filter((name) => /^(log|group|head|aside)/.test(name)).map((name) => [name, readFileSync(`${dir}/${name}`)]);
 
 const TREE = ['last_value=true', 'history_size=100000', 'history_ttl=1h'].flatMap((it) => ['--set', `namespaces.@iot.${it}`]);
 
@@ -131,8 +134,8 @@ story('cluster upgrade at a new edge does not take an old voter\'s word that it 
   assert.match((await succeeds(cluster.peers, 'cluster', 'upgrade')).stdout, /concerns only the upgrade to that release/);
 });
 
-story('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async () => {
-  const cluster = await startOld(levelOne, 1);
+storyWithEach('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async (old) => {
+  const cluster = await startOld(old, 1);
   const { all, peers: voters, edges: [e1] } = cluster;
   const [n1, n2] = voters;
   const load = await startLoad(all);
@@ -152,32 +155,42 @@ story('cluster upgrade raises the format level under load once no old peer is le
   await step(all, load, e1, dunlind);
   await succeeds(voters, 'cluster', 'upgrade', '--dry-run');
   await load.goesOn();
-  await expectLevel(1);
+  await expectLevel(old.level);
   assert.match((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
 
   assert.match((await succeeds([e1], 'cluster', 'upgrade')).stdout, /afterwards\.\n(?!.*earlier release)[^]*The cluster is upgraded\./);
-  await expectLevel(2);
+  await expectLevel(3);
   assert.doesNotMatch((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
   await load.goesOn();
   await Promise.all([load.finish(), tree.finish()]);
   await cluster.killAll();
   for (const { dir } of voters) {
     const { format, cluster: stored } = await checkStore(dir);
-    assert.deepEqual([format, stored], [3, id]);
-    assert.match((await run(levelOne.dunlin, ['store', 'check', dir]).exited).stderr, /format 3/);
+    assert.deepEqual([format, stored], [4, id]);
+    assert.match((await run(old.dunlin, ['store', 'check', dir]).exited).stderr, /format 4/);
   }
+  const backup = `${n1.dir}.backup`;
+  assert.equal((await run(dunlin, ['store', 'backup', n1.dir, backup]).exited).status, 0);
+  const files = filesOf(n1);
+  const restore = await run(old.dunlin, ['store', 'restore', n1.dir, backup, '--replace']).exited;
+  assert.match(`${restore.status} ${restore.stderr}`, /^1 .*from a later release/);
+  Object.assign(n1, { program: old.dunlind }).start().expectExit = true;
+  assert.equal((await n1.process.exited).status, 78);
+  await n1.logged(/has format 4, and this release reads up to/);
+  assert.deepEqual(filesOf(n1), files);
+  n1.program = dunlind;
   await cluster.start(60_000);
   await expectAll(load.publisher, all);
   await tree.expectLastValues(e1);
-  await expectLevel(2);
+  await expectLevel(3);
 
   // A voter that is put back refuses its files. Without them it stays out, as does an edge, and both are named.
-  await replace(n1, levelOne.dunlind);
+  await replace(n1, old.dunlind);
   n1.expectExit = true;
   assert.equal((await n1.process.exited).status, 78);
   n1.extra = [];
   n1.start();
-  await replace(e1, levelOne.dunlind);
+  await replace(e1, old.dunlind);
   await until('n2 serves, and both say what is wrong with n1', 20_000, async () => {
     const { ready, causes } = (await n2.readyz()).json();
     return ready && causes.n1 === 'other_version' && (await n1.readyz()).json().code === 'wire_version';
@@ -199,15 +212,16 @@ story('a cluster that the previous release left at format level 1 stays there, s
   await readItsFiles(n1);
   for (const peer of all) assert.equal((await peer.status()).cluster.format_level, 1);
 
-  // The previous release knows level 2, so its peer neither prevents this step nor is shut out by it.
-  await succeeds(all.slice(1), 'cluster', 'upgrade');
-  await until('n1 has level 2', 20_000, async () => (await n1.status()).cluster.format_level === 2);
+  // The previous release knows level 2, so its peer can still ask for that one.
+  assert.match((await tool(all.slice(1), 'cluster', 'upgrade')).stderr, /n1 runs an older release/);
+  assert.match((await succeeds([n1], 'cluster', 'upgrade')).stdout, /concerns only the upgrade to that release/);
+  for (const peer of all) await until(`${peer.name} has level 2`, 20_000, async () => (await peer.status()).cluster.format_level === 2);
   await load.goesOn();
   await load.finish();
   await expectAll(load.publisher, all);
 });
 
-story("MQTT's state survives an upgrade, and the way back", async () => {
+story("MQTT's state survives an upgrade, the way back, and the rise of the level", async () => {
   const { peers } = await startOld(previous, 0, MQTT_FLAGS);
   for (const [name, program] of Object.entries({ up: dunlind, back: previous.dunlind })) {
     await makeMqttState(peers[0], name);
@@ -218,6 +232,15 @@ story("MQTT's state survives an upgrade, and the way back", async () => {
     }
     await expectMqttState(peers[1], name);
   }
+  await makeMqttState(peers[0], 'raised');
+  for (const peer of peers) {
+    await replace(peer, dunlind);
+    await whole(peers);
+  }
+  await succeeds(peers, 'cluster', 'upgrade');
+  await replace(peers[1], dunlind);
+  await whole(peers);
+  await expectMqttState(peers[1], 'raised');
 });
 
 for (const olds of [1, 2])

@@ -8,19 +8,25 @@ static const struct host_file edge = {.name = "n4", .join = "012"};
 static const struct change upgrade = {.type = CHANGE_UPGRADE};
 static const char *const each[] = {"0", "1", "2", "3"};
 
-static void start_all(struct world *w, struct host_file voters, const char *older)
+static uint32_t draw_older_level(struct world *w)
+{
+    return FORMAT_LEVEL_0_3 + world_draw(w, FORMAT_LEVEL_NEWEST - FORMAT_LEVEL_0_3);
+}
+
+/* The hosts in @older know only @level. */
+static void start_all(struct world *w, struct host_file voters, const char *older, uint32_t level)
 {
     for (const char *p = older; *p != '\0'; p++)
-        w->hosts[*p - '0'].runs_0_3 = true;
+        w->hosts[*p - '0'].level_max = level;
     world_start(w, 3, edge);
     world_start_voters(w, "012", voters);
     EXPECT(w, world_until_ready(w, "0123", 15000) && world_publish_all(w, 0, "before"));
 }
 
-static void install(struct world *w, uint32_t host, bool release_0_3)
+static void install(struct world *w, uint32_t host, uint32_t level_max)
 {
     world_kill(w, each[host]);
-    w->hosts[host].runs_0_3 = release_0_3;
+    w->hosts[host].level_max = level_max;
     world_restart(w, each[host]);
 }
 
@@ -49,14 +55,15 @@ static bool until_upgraded(struct world *w, uint32_t host)
 static void upgrade_waits_for_all(struct world *w)
 {
     uint32_t first = world_draw(w, 4);
-    start_all(w, voter, "0123");
+    uint32_t old = draw_older_level(w);
+    start_all(w, voter, "0123", old);
     for (uint32_t i = 0; i < 4; i++) {
-        install(w, (first + i) % 4, false);
+        install(w, (first + i) % 4, FORMAT_LEVEL_NEWEST);
         EXPECT(w, world_until_ready(w, "0123", 15000));
         world_run(w, 2000);
         EXPECT(w, i == 3 || is_refused(w, first, "old_voter"));
         world_run(w, 2000);
-        EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3));
+        EXPECT(w, have_level(w, "0123", old));
     }
     uint32_t down = (first + 1) % 3;
     world_stop(w, down);
@@ -68,7 +75,7 @@ static void upgrade_waits_for_all(struct world *w)
     struct change dry_run = {.type = CHANGE_UPGRADE, .dry_run = true};
     EXPECT(w, world_ask(w, first, dry_run).code[0] == '\0');
     world_run(w, 2000);
-    EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3) && until_upgraded(w, first));
+    EXPECT(w, have_level(w, "0123", old) && until_upgraded(w, first));
 
     /* "Done" means that the level is on the disks. */
     world_crash(w, "0123");
@@ -85,13 +92,14 @@ bool sim_upgrade_waits_for_all(bool trace)
 static void upgrade_outlives_faults(struct world *w)
 {
     uint32_t victim = world_draw(w, 3);
-    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "2");
-    install(w, 2, false);
+    uint32_t old = draw_older_level(w);
+    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "2", old);
+    install(w, 2, FORMAT_LEVEL_NEWEST);
     EXPECT(w, world_until_ready(w, "0123", 15000));
     world_run(w, 2000);
-    EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3) && is_refused(w, world_draw(w, 4), ""));
+    EXPECT(w, have_level(w, "0123", old) && is_refused(w, world_draw(w, 4), ""));
     world_run(w, world_draw(w, 20));
-    install(w, victim, false);
+    install(w, victim, FORMAT_LEVEL_NEWEST);
     EXPECT(w, until_upgraded(w, 3) && world_until_ready(w, "0123", 15000));
 
     struct change add = {.add = world_names("4")};
@@ -109,12 +117,37 @@ bool sim_upgrade_outlives_faults(bool trace)
     return world_tell(upgrade_outlives_faults, 8, trace);
 }
 
+/* The level rises twice, first at the request of a peer of 0.4.0. It never seems to fall at the edge. */
+static void upgrade_level_by_level(struct world *w)
+{
+    uint32_t host = world_draw(w, 3);
+    start_all(w, voter, each[host], FORMAT_LEVEL_0_3);
+    for (uint32_t level = FORMAT_LEVEL_0_4; level <= FORMAT_LEVEL_NEWEST; level++) {
+        install(w, host, level);
+        EXPECT(w, world_until_ready(w, "0123", 15000));
+        world_run(w, 2000);
+        EXPECT(w, is_refused(w, host, ""));
+        for (int ms = 0; ms < 5000 && !have_level(w, "0123", level); ms++) {
+            world_run(w, 1);
+            EXPECT(w, world_status(w, 3).change.level >= level - 1);
+        }
+        EXPECT(w, have_level(w, "0123", level) && until_upgraded(w, host));
+    }
+    EXPECT(w, world_count(w, host, "before") == WORLD_CHANNELS);
+}
+
+bool sim_upgrade_level_by_level(bool trace)
+{
+    return world_tell(upgrade_level_by_level, 4, trace);
+}
+
 static void founded_beside_older(struct world *w)
 {
     static const char *const older[] = {"", "0", "12", "2"};
     uint32_t variant = world_draw(w, DUN_COUNT(older));
-    start_all(w, voter, older[variant]);
-    EXPECT(w, have_level(w, "0123", variant == 0 ? FORMAT_LEVEL_NEWEST : FORMAT_LEVEL_0_3));
+    uint32_t old = draw_older_level(w);
+    start_all(w, voter, older[variant], old);
+    EXPECT(w, have_level(w, "0123", variant == 0 ? FORMAT_LEVEL_NEWEST : old));
 }
 
 bool sim_founded_beside_older(bool trace)
@@ -125,8 +158,9 @@ bool sim_founded_beside_older(bool trace)
 static void older_peer_stays_out(struct world *w)
 {
     uint32_t host = 2 + world_draw(w, 2);
-    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "");
-    install(w, host, true);
+    uint32_t old = draw_older_level(w);
+    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "", old);
+    install(w, host, old);
     world_run(w, 15000);
     EXPECT(w, world_until_ready(w, "01", 10) && world_publish_all(w, 0, "after"));
     EXPECT(w, strcmp(world_status(w, host).code, "wire_version") == 0);
@@ -136,7 +170,7 @@ static void older_peer_stays_out(struct world *w)
            host == 3 || (s.missing_count == 1 && strcmp(s.missing[0].cause, "other_version") == 0));
     struct change add = {.add = world_names("4")};
     EXPECT(w, host == 2 || strcmp(world_ask(w, 0, add).code, "unknown_peer") == 0);
-    install(w, host, false);
+    install(w, host, FORMAT_LEVEL_NEWEST);
     EXPECT(w, world_until_ready(w, "0123", 15000));
 }
 
@@ -150,7 +184,7 @@ static void stop_without_id(struct world *w)
 {
     world_crash(w, "01236");
     for (uint32_t i = 0; i < HOSTS; i++) {
-        w->hosts[i].runs_0_3 = false;
+        w->hosts[i].level_max = FORMAT_LEVEL_NONE;
         w->hosts[i].files_lack_id = true;
     }
 }
@@ -168,7 +202,7 @@ static void replace_two_disks(struct world *w)
 static void files_without_id(struct world *w)
 {
     uint32_t variant = world_draw(w, 3);
-    start_all(w, voter, "0123");
+    start_all(w, voter, "0123", FORMAT_LEVEL_0_3);
     stop_without_id(w);
     if (variant == 2) replace_two_disks(w);
     world_restart(w, "013");
@@ -196,7 +230,7 @@ bool sim_files_without_id(bool trace)
 static void spare_misses_first_id(struct world *w)
 {
     world_start(w, 6, (struct host_file){.name = "n5", .join = "012", .directory = true});
-    start_all(w, voter, "0123");
+    start_all(w, voter, "0123", FORMAT_LEVEL_0_3);
     EXPECT(w, world_until_ready(w, "6", 15000));
     world_run(w, 1000);
     stop_without_id(w);
@@ -216,9 +250,9 @@ bool sim_spare_misses_first_id(bool trace)
 /* The operator has skipped the upgrade, and has restarted a majority with this release. */
 static void beside_cluster_without_id(struct world *w)
 {
-    start_all(w, voter, "0123");
+    start_all(w, voter, "0123", FORMAT_LEVEL_0_3);
     stop_without_id(w);
-    w->hosts[2].runs_0_3 = true;
+    w->hosts[2].level_max = FORMAT_LEVEL_0_3;
     world_restart(w, "2");
     world_run(w, 1000);
     world_restart(w, "013");
@@ -231,7 +265,7 @@ static void beside_cluster_without_id(struct world *w)
     world_kill(w, "2");
     world_run(w, 20000);
     EXPECT(w, dun_id_is_none(world_status(w, 0).identity.id));
-    install(w, 2, false);
+    install(w, 2, FORMAT_LEVEL_NEWEST);
     EXPECT(w, world_until_ready(w, "0123", 20000) && world_count(w, 2, "before") == WORLD_CHANNELS);
 }
 

@@ -64,7 +64,7 @@ static void expect_history(struct world *w, const char *hosts, bool with_newer)
 static void restore_beside_spare(struct world *w)
 {
     bool starts_late = world_draw(w, 2);
-    w->hosts[0].runs_0_3 = world_draw(w, 2);
+    w->hosts[0].level_max = world_draw(w, FORMAT_LEVEL_NEWEST);
     start_and_back_up(w, "0123", "123");
     go_on(w, "0123");
     if (starts_late) world_crash(w, "3");

@@ -39,6 +39,7 @@ bool sim_view_starts_twice(bool trace);
 bool sim_wrong_clock(bool trace);
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
+bool sim_upgrade_level_by_level(bool trace);
 bool sim_founded_beside_older(bool trace);
 bool sim_older_peer_stays_out(bool trace);
 bool sim_files_without_id(bool trace);

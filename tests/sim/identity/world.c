@@ -94,8 +94,8 @@ static void imitate_earlier_release(const struct host *h)
 {
     struct node *n = h->node;
     if (h->files_lack_id) n->groups.shared.cluster = (struct dun_id){0, 0};
-    if (!h->runs_0_3) return;
-    n->local.state.level_max = FORMAT_LEVEL_0_3;
+    if (h->level_max == FORMAT_LEVEL_NONE) return;
+    n->local.state.level_max = h->level_max;
     members_announce(&n->peers);
 }
 

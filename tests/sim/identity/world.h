@@ -37,7 +37,7 @@ struct host {
     uint64_t boot, wall_ahead_ms;
     bool frozen; /* it takes no step, and its packets wait */
     /* These two apply from the next start on. */
-    bool runs_0_3;              /* it knows only the format level of that release */
+    uint32_t level_max;         /* unless 0, it runs the release with this format level */
     bool files_lack_id;         /* it reads them as if they had disk format 1 */
     bool restored, from_backup; /* as in struct journal_config, for the next start only */
     uint32_t restarts;          /* that the node asked for */
