@@ -1,4 +1,4 @@
-/* cmd/dunlin/sessions.c: lists the sessions of MQTT clients page by page, or removes one. */
+/* cmd/dunlin/sessions.c: lists or removes the sessions of MQTT clients, page by page. */
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
@@ -6,14 +6,18 @@
 #include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 
+#include <inttypes.h>
 #include <stdio.h>
+
+#define ANY_AGE UINT64_MAX
 
 enum { PAGE_MAX = 1000 };
 
 struct sessions_tool {
     struct args_server server;
     const char *user, *client;
-    uint64_t count, count_max;
+    uint64_t count, count_max, offline_s;
+    bool dry_run;
 };
 
 static void print_and_clear(struct dun_buf *text)
@@ -36,6 +40,7 @@ static struct json_obj begin_request(const struct sessions_tool *t, struct dun_b
     struct json_obj o = json_obj_begin(b);
     if (t->user != NULL) json_obj_str(&o, "user", t->user);
     if (t->client != NULL) json_obj_str(&o, "client_id", t->client);
+    if (t->offline_s != ANY_AGE) json_obj_u64_always(&o, "offline_s", t->offline_s);
     return o;
 }
 
@@ -119,26 +124,76 @@ static int remove_session(const struct sessions_tool *t)
     return status;
 }
 
+static int prune_sessions(struct sessions_tool *t)
+{
+    struct dun_buf body = {0}, result = {0};
+    struct dun_slice cursor = {0};
+    int status;
+    do {
+        struct json_obj o = begin_request(t, &body);
+        json_obj_bool(&o, "dry_run", t->dry_run);
+        json_obj_raw(&o, "cursor", cursor);
+        json_obj_end(&o);
+        struct server_api_call call = {.command = "sessions",
+                                       .method = "sessions_prune",
+                                       .body = dun_buf_view(&body),
+                                       .changes = !t->dry_run};
+        status = server_api_call(&t->server, &call, &result);
+        if (status != EXIT_FINE) break;
+        t->count += field_u64(dun_buf_view(&result), "num_sessions");
+        cursor = field(dun_buf_view(&result), "cursor");
+    } while (cursor.len != 0);
+    if (status == EXIT_FINE && t->server.json)
+        printf("{\"num_sessions\":%" PRIu64 "}\n", t->count);
+    else if (status == EXIT_FINE)
+        printf("%s %" PRIu64 " session%s\n", t->dry_run ? "would remove" : "removed", t->count,
+               t->count == 1 ? "" : "s");
+    else if (t->count != 0 && !t->dry_run)
+        (void)args_fail(status, "sessions: removed %" PRIu64 " so far; repeat the command",
+                        t->count);
+    dun_buf_deinit(&body);
+    dun_buf_deinit(&result);
+    return status;
+}
+
+/* Returns NULL if the options fit the action. */
+static const char *find_misuse(const struct sessions_tool *t, bool removes)
+{
+    bool by_age = t->offline_s != ANY_AGE;
+    if (t->dry_run && !(removes && by_age)) return "--dry-run is only for remove --offline-for";
+    if (!removes) return NULL;
+    if (t->count_max != 0) return "remove takes no --count";
+    if (by_age ? t->user == NULL || t->client != NULL : t->client == NULL)
+        return "remove needs --client, or else both --user and --offline-for";
+    return NULL;
+}
+
 int dunlin_sessions(int argc, char **argv)
 {
-    struct sessions_tool t = {.server = ARGS_SERVER_DEFAULT};
+    struct sessions_tool t = {.server = ARGS_SERVER_DEFAULT, .offline_s = ANY_AGE};
     const struct args_opt opts[] = {
         ARGS_SERVER_OPTS(t.server),
         ARGS_API_KEY_OPT(t.server),
         ARGS_UNUSED_TOKEN_OPT,
         {"user", OPT_TEXT, "USER", "the user; '' selects anonymous clients", &t.user, 0, 0},
         {"client", OPT_TEXT, "ID", "the MQTT client id", &t.client, 0, 0},
+        {"offline-for", OPT_WHOLE_SECONDS, "TIME",
+         "only sessions that have been offline at least so long", &t.offline_s, 0, UINT32_MAX},
+        {"dry-run", OPT_FLAG, NULL, "with remove --offline-for: only count the sessions",
+         &t.dry_run, 0, 0},
         {"count", OPT_NUMBER, "N", "list at most N sessions", &t.count_max, 1, UINT64_MAX / 2}};
     const struct args args = {
         .usage = "sessions list|remove [OPTION]...",
-        .summary = "Lists the sessions of MQTT clients, or removes one.\n"
+        .summary = "Lists or removes the sessions of MQTT clients.\n"
                    "list needs a voter as its server. With --json it prints one object a line.\n"
                    "remove needs --client, and --user unless the client is anonymous. It closes\n"
-                   "the session's connection, publishes its will, and drops its subscriptions.",
+                   "the session's connection, publishes its will, and drops its subscriptions.\n"
+                   "With --user and --offline-for instead, it removes that user's absent sessions.",
         .more = "EXPIRY is for how long a session may be OFFLINE. A clean session has none; for\n"
                 "its filters, see dunlin connections. A removal is safe to repeat.\n\n"
                 "  dunlin sessions list --user sensors\n"
-                "  dunlin sessions remove --user sensors --client kitchen",
+                "  dunlin sessions remove --user sensors --client kitchen\n"
+                "  dunlin sessions remove --user sensors --offline-for 24h --dry-run",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 1,
@@ -149,12 +204,13 @@ int dunlin_sessions(int argc, char **argv)
     bool removes = strcmp(p.words[0], "remove") == 0;
     if (!removes && strcmp(p.words[0], "list") != 0)
         return args_fail(EXIT_USAGE, "sessions: \"%s\" is neither list nor remove", p.words[0]);
-    if (removes && (t.client == NULL || t.count_max != 0))
-        return args_fail(EXIT_USAGE, "sessions: remove needs --client, and takes no --count");
+    const char *misuse = find_misuse(&t, removes);
+    if (misuse != NULL) return args_fail(EXIT_USAGE, "sessions: %s", misuse);
     bool is_anonymous = t.user != NULL && t.user[0] == '\0';
     if ((!is_anonymous && !server_api_check("sessions", "--user", t.user, UINT16_MAX)) ||
         !server_api_check("sessions", "--client", t.client, UINT16_MAX))
         return EXIT_USAGE;
     if (t.count_max == 0) t.count_max = UINT64_MAX;
-    return removes ? remove_session(&t) : list_sessions(&t);
+    if (!removes) return list_sessions(&t);
+    return t.client != NULL ? remove_session(&t) : prune_sessions(&t);
 }

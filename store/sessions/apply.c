@@ -3,6 +3,7 @@
 
 #include "base/name.h"
 #include "store/pattern.h"
+#include "store/sessions/list.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/subs.h"
 #include "store/tree.h"
@@ -201,6 +202,7 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
     case SESSION_DETACH: detach(run, e); return DUN_OK;
     case SESSION_RETIRE: retire(run, e->worker); return DUN_OK;
     case SESSION_REMOVE: return remove_session(run, e);
+    case SESSION_PRUNE: session_prune(run, e); return DUN_OK;
     case SESSION_DUE:
         if (r != NULL && r->owner == NULL) (void)follow_clock(run, r);
         return DUN_OK;

@@ -19,6 +19,7 @@ static const struct fields {
     [SESSION_DETACH] = {{AT(conn), AT(flags), AT(expiry_s), AT(sent_to)}, {0}},
     [SESSION_RETIRE] = {{AT(worker)}, {0}},
     [SESSION_REMOVE] = {{0}, {AT(user), AT(client)}},
+    [SESSION_PRUNE] = {{AT(options), AT(expiry_s), AT(id)}, {AT(user)}},
     [SESSION_DUE] = {{AT(conn)}, {0}},
     [SESSION_SAVE] = {{AT(conn), AT(id), AT(flags), AT(seq)}, {0}},
     [SESSION_SAVE_SLOT] = {{AT(conn), AT(id), AT(flags), AT(seq), AT(sent_to), AT(slot), AT(lease)},

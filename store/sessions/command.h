@@ -48,6 +48,7 @@ enum session_entry_type {
     SESSION_RESUMED,    /* `conn` has got all of its session; `seq` is the tree's head */
     SESSION_LENT,
     SESSION_RECALLED, /* the holder is to return the slot after its last acknowledgement */
+    SESSION_PRUNE,    /* a command, from FORMAT_PRUNE on; see list.h */
     SESSION_ENTRY_TYPES
 };
 

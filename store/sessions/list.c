@@ -4,7 +4,7 @@
 #include "store/sessions/list.h"
 
 #include "store/group.h"
-#include "store/sessions/table.h"
+#include "store/sessions/run.h"
 
 static uint64_t reverse_bits(uint64_t v)
 {
@@ -16,10 +16,10 @@ static uint64_t reverse_bits(uint64_t v)
 
 /* Returns the first record from the rank *@from on, or NULL if the bucket of that rank has none. Moves *@from
  * past the record or the bucket, which at the end of the map wraps it to 0. */
-static const struct session_record *next_record(const struct dun_map *m, uint64_t *from)
+static struct session_record *next_record(const struct dun_map *m, uint64_t *from)
 {
     const uint64_t mask = m->bucket_count - 1;
-    const struct session_record *first = NULL;
+    struct session_record *first = NULL;
     uint64_t last = *from | ~reverse_bits(mask);
     for (struct dun_map_node *n = m->buckets[reverse_bits(*from) & mask]; n != NULL; n = n->next) {
         uint64_t rank = reverse_bits(n->hash);
@@ -31,8 +31,17 @@ static const struct session_record *next_record(const struct dun_map *m, uint64_
     return first;
 }
 
-static bool is_selected(const struct session_list *list, struct session_key key)
+static uint64_t offline_ms(const struct session_state *s, uint64_t now_ms)
 {
+    return now_ms > s->left_ms ? now_ms - s->left_ms : 0;
+}
+
+static bool is_selected(const struct session_list *list, const struct session_record *r,
+                        uint64_t now_ms)
+{
+    struct session_key key = session_key_of(r);
+    if (list->by_age && (r->owner != NULL || offline_ms(r->state, now_ms) / 1000 < list->offline_s))
+        return false;
     return dun_slice_eq(key.root, list->root) &&
            (!list->by_user || dun_slice_eq(key.user, list->user)) &&
            (list->client.len == 0 || dun_slice_eq(key.client, list->client));
@@ -48,8 +57,7 @@ static bool visit_record(const struct store_group *g, const struct session_recor
                              .has_will = r->will != NULL,
                              .record = r};
     if (r->state != NULL) {
-        uint64_t now_ms = store_group_now(g), left_ms = r->state->left_ms;
-        v.offline_ms = now_ms > left_ms ? now_ms - left_ms : 0;
+        v.offline_ms = offline_ms(r->state, store_group_now(g));
         v.expiry_s = r->state->expiry_s;
         v.filter_count = r->state->sub_count;
     }
@@ -65,14 +73,15 @@ uint64_t session_list_read(const struct store *s, uint32_t group, const struct s
     if (session_list_is_lookup(list)) {
         const struct session_record *r =
             session_find(t, (struct session_key){list->root, list->user, list->client});
-        if (r != NULL) (void)visit_record(g, r, visit, ctx);
+        if (r != NULL && is_selected(list, r, store_group_now(g)))
+            (void)visit_record(g, r, visit, ctx);
         return 0;
     }
     uint64_t from = list->from;
     bool wants_more = true;
     for (uint32_t visits = 0; wants_more && visits < SESSION_LIST_VISITS_MAX; visits++) {
         const struct session_record *r = next_record(&t->by_conn, &from);
-        if (r != NULL && is_selected(list, session_key_of(r)))
+        if (r != NULL && is_selected(list, r, store_group_now(g)))
             wants_more = visit_record(g, r, visit, ctx);
         if (from == 0) break;
     }
@@ -83,4 +92,58 @@ void session_list_filters(const struct session_view *v, session_filter_fn visit,
 {
     for (uint32_t i = 0; i < v->filter_count; i++)
         if (!visit(ctx, session_sub_filter(v->record->state->subs[i]))) return;
+}
+
+/* ---- removal ---- */
+
+/* A result is a single number. Its lowest bits are the count plus 1, and the others are the next rank. */
+#define COUNT_BITS UINT64_C(0xffff)
+
+/* Every voter, and every replay of the log, must end a page at the same record. So these limits and
+ * SESSION_PRUNE_MAX are a part of the format, and empty buckets do not count. */
+enum { PRUNE_RECORDS_MAX = 8192, PRUNE_BYTES_MAX = 256 << 10 /* of wills and filters */ };
+
+struct session_entry session_prune_entry(const struct session_list *list, bool dry_run)
+{
+    return (struct session_entry){.type = SESSION_PRUNE,
+                                  .options = dry_run,
+                                  .expiry_s = list->offline_s,
+                                  .id = list->from,
+                                  .user = list->user};
+}
+
+void session_prune(struct session_run *run, const struct session_entry *e)
+{
+    const struct session_list list = {.root = run->root,
+                                      .user = e->user,
+                                      .offline_s = e->expiry_s,
+                                      .by_user = true,
+                                      .by_age = true};
+    const bool is_dry_run = e->options != 0;
+    uint64_t from = e->id, last_rank = 0, next = 0, records = 0, count = 0, bytes = 0;
+    for (bool more = run->table->by_conn.count != 0; more; more = from != 0) {
+        struct session_record *r = next_record(&run->table->by_conn, &from);
+        if (r == NULL) continue;
+        uint64_t rank = reverse_bits(r->by_conn.hash) & ~COUNT_BITS;
+        bool is_full = records++ >= PRUNE_RECORDS_MAX || count >= SESSION_PRUNE_MAX ||
+                       bytes >= PRUNE_BYTES_MAX;
+        if (is_full && rank != last_rank) {
+            next = rank;
+            break;
+        }
+        last_rank = rank;
+        if (!is_selected(&list, r, run->clock_ms)) continue;
+        count++;
+        bytes += dun_blob_text(r->will).len + r->state->sub_bytes;
+        if (is_dry_run) continue;
+        session_publish_will(run, r);
+        session_remove(run->table, r);
+    }
+    run->result = next + count + 1;
+}
+
+struct session_pruned session_prune_result(uint64_t seq)
+{
+    return (struct session_pruned){.count = (uint32_t)(seq & COUNT_BITS) - 1,
+                                   .next = seq & ~COUNT_BITS};
 }

@@ -1,10 +1,12 @@
-/* store/sessions/list.h: reads a tree's sessions page by page, for operators. Call it under the group's lock.
+/* store/sessions/list.h: reads or removes a tree's sessions page by page, for operators.
+ * Call it under the group's lock.
  * (1) The order depends only on the ids of the connections, so any voter can continue a listing.
  * (2) A session that keeps its connection's id throughout a listing appears exactly once.
  * (3) A page is bounded in work. It may be empty although more follow. */
 #ifndef DUN_STORE_SESSIONS_LIST_H
 #define DUN_STORE_SESSIONS_LIST_H
 
+#include "store/sessions/command.h"
 #include "store/store.h"
 
 enum { SESSION_LIST_VISITS_MAX = 16384 /* records and empty buckets, in one page */ };
@@ -13,7 +15,8 @@ struct session_list {
     struct dun_slice root;   /* "@NAME:" */
     struct dun_slice user;   /* counts only with `by_user`, because an anonymous user is empty */
     struct dun_slice client; /* empty: any */
-    bool by_user;
+    uint64_t offline_s;      /* with `by_age`, only those that have been offline at least so long */
+    bool by_user, by_age;
     uint64_t from; /* where the page begins; 0 for the first one */
 };
 
@@ -41,5 +44,24 @@ static inline bool session_list_is_lookup(const struct session_list *list)
 uint64_t session_list_read(const struct store *s, uint32_t group, const struct session_list *list,
                            session_visit_fn visit, void *ctx);
 void session_list_filters(const struct session_view *v, session_filter_fn visit, void *ctx);
+
+/* ---- the command that removes a page of one user's absent sessions ----
+ * The command itself selects the sessions, at its place in the log. So it spares one that has come
+ * back, and an edge can send it without reading the table. */
+
+enum { SESSION_PRUNE_MAX = 1000 /* sessions in one page */ };
+
+struct session_pruned {
+    uint32_t count;
+    uint64_t next; /* as the result of session_list_read() */
+};
+
+struct session_run;
+
+/* Returns the command for the `user`, `offline_s` and `from` of @list. */
+struct session_entry session_prune_entry(const struct session_list *list, bool dry_run);
+void session_prune(struct session_run *run, const struct session_entry *e);
+/* Decodes the seq of the command's result, which must not be 0. */
+struct session_pruned session_prune_result(uint64_t seq);
 
 #endif

@@ -7,7 +7,7 @@ import { MQTT_FLAGS, expectMqttState, makeMqttState } from '../../samples/mqtt_s
 import { sdkClient } from '../lib/client.mjs';
 import { checkStore, expectAll, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
-import { call, eventStream } from '../lib/http.mjs';
+import { api, call, eventStream } from '../lib/http.mjs';
 import { Cluster, run, scratchDir, story } from '../lib/peers.mjs';
 import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { Publisher } from '../lib/publisher.mjs';
@@ -237,6 +237,7 @@ story("MQTT's state survives an upgrade, the way back, and the rise of the level
     await replace(peer, dunlind);
     await whole(peers);
   }
+  assert.match((await api(peers[0], 'sessions_prune', { user: '', offline_s: 0 })).json().error.detail, /needs format level 3/);
   await succeeds(peers, 'cluster', 'upgrade');
   await replace(peers[1], dunlind);
   await whole(peers);

@@ -93,6 +93,26 @@ story('a persistent session shows its filters while it is offline, until it is r
   await again.closed();
 });
 
+story("a removal by age takes only one user's absent sessions, at a voter and at an edge", async () => {
+  const abandon = async (options) => (await mqttClient(n2, { ...PERSISTENT, ...options })).disconnect();
+  const prune = (peer, user, ...words) => printed(peer, 'sessions', 'remove', '--user', user, '--offline-for', ...words);
+  const count = 1100; // more than a page
+  for (let i = 0; i < count; i += 100) await Promise.all(Array.from({ length: 100 }, (_, k) => abandon({ ...ANN, clientId: `run-${i + k}` })));
+  await abandon({ clientId: 'run-0' });
+  await until('all have been offline for a second', SOON, async () =>
+    (await prune(n3, 'ann', '1s', '--dry-run')) === `would remove ${count} sessions\n` && (await list(n1, { user: '', offline_s: 1 })).length === 1);
+  assert.equal(await prune(e1, 'ann', '1h'), 'removed 0 sessions\n');
+  assert.equal(await printed(n1, 'sessions', 'list', '--offline-for', '1h', '--json'), '');
+
+  const back = await mqttClient(n1, { ...ANN, ...PERSISTENT, clientId: 'run-7' });
+  assert.equal(back.connack.sessionPresent, true);
+  assert.deepEqual(JSON.parse(await prune(e1, 'ann', '1s', '--json')), { num_sessions: count - 1 });
+  await back.ping();
+  assert.equal(await prune(n1, '', '0'), 'removed 1 session\n');
+  assert.deepEqual((await list(n3, {})).map((it) => it.client_id), ['run-7']);
+  await ask(n1, 'sessions_remove', { user: 'ann', client_id: 'run-7' });
+});
+
 story('pages from changing voters have each session once, while the table grows', async () => {
   const clients = await Promise.all(Array.from({ length: pick(30, 60, 300) }, () => mqttClient(n1)));
   const ids = clients.map(({ clientId }) => clientId).sort();
@@ -142,6 +162,11 @@ story('a refusal says what to change', async () => {
     [n1, 'sessions_remove', { user: 'ann' }, 107, /client_id is required/],
     [n1, 'sessions_remove', { client_id: 'a', dry_run: true }, 107, /unknown member/],
     [n1, 'sessions_remove', { client_id: 'a'.repeat(1025) }, 107, /1,024/],
+    [n1, 'sessions_prune', { user: 'ann' }, 107, /user and offline_s are required/],
+    [n1, 'sessions_prune', { user: 'ann', offline_s: null }, 107, /user and offline_s are required/],
+    [n1, 'sessions_prune', { user: null, offline_s: 0 }, 107, /user and offline_s are required/],
+    [n1, 'sessions_prune', { user: 'ann', offline_s: 0, client_id: 'a' }, 107, /unknown member/],
+    [n1, 'sessions_prune', { user: 'ann', offline_s: 0, dryrun: true }, 107, /unknown member/],
   ]) {
     const error = await errorOf(peer, method, body);
     assert.equal(error.code, code);
@@ -150,7 +175,9 @@ story('a refusal says what to change', async () => {
   assert.equal((await api(n1, 'sessions', { user: 1 }, withKey('admin'))).status, 400);
   assert.equal(await errorOf(n1, 'sessions', {}, 'reader'), undefined);
   assert.equal((await errorOf(n1, 'sessions_remove', { client_id: 'a' }, 'reader')).code, 103);
-  assert.equal((await tool(n1, 'sessions', 'remove', '--user', 'ann')).status, 64);
+  assert.equal((await errorOf(n1, 'sessions_prune', { user: '', offline_s: 0 }, 'reader')).code, 103);
+  for (const options of ['--user ann', '--offline-for 1h', '--client a --dry-run', '--user ann --client a --offline-for 1h'])
+    assert.equal((await tool(n1, 'sessions', 'remove', ...options.split(' '))).status, 64, options);
   const { peers: [plain] } = await startCluster({ peers: 1 });
   const { status, stderr } = await tool(plain, 'sessions', 'list');
   assert.equal(status, 1);

@@ -472,6 +472,7 @@ static const struct method {
     {"values_remove", api_values_remove, WRITES},
     {"sessions", api_sessions, READS},
     {"sessions_remove", api_sessions_remove, WRITES},
+    {"sessions_prune", api_sessions_prune, WRITES},
 };
 
 static const struct method *find(struct dun_slice name)

@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/sessions/command.h"
+#include "cluster/format.h"
 #include "store/sessions/list.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
@@ -26,19 +26,39 @@ enum {
 
 /* ---- requests ---- */
 
+#define ANY_AGE UINT64_MAX
+
 struct request {
     struct dun_slice user, client, cursor;
+    uint64_t offline_s; /* ANY_AGE if the body has none */
+    uint64_t from;      /* the decoded cursor */
     uint32_t limit;
+    bool dry_run;
 };
 
-/* A removal takes only the first two. */
+enum { LIMIT, CLIENT, USER, OFFLINE, CURSOR, DRY_RUN };
+
 static const struct json_field fields[] = {
-    {"user", JSON_FIELD_TEXT, offsetof(struct request, user)},
-    {"client_id", JSON_FIELD_TEXT, offsetof(struct request, client)},
-    {"cursor", JSON_FIELD_TEXT, offsetof(struct request, cursor)},
-    {"limit", JSON_FIELD_U32, offsetof(struct request, limit)},
+    [LIMIT] = {"limit", JSON_FIELD_U32, offsetof(struct request, limit)},
+    [CLIENT] = {"client_id", JSON_FIELD_TEXT, offsetof(struct request, client)},
+    [USER] = {"user", JSON_FIELD_TEXT, offsetof(struct request, user)},
+    [OFFLINE] = {"offline_s", JSON_FIELD_U64, offsetof(struct request, offline_s)},
+    [CURSOR] = {"cursor", JSON_FIELD_TEXT, offsetof(struct request, cursor)},
+    [DRY_RUN] = {"dry_run", JSON_FIELD_BOOL, offsetof(struct request, dry_run)},
 };
-enum { REMOVAL_FIELDS = 2 };
+
+/* Each method takes an unbroken run of the fields. */
+struct form {
+    size_t first, last;
+    const char *refusal;
+};
+
+#define MAY_HAVE "the body has an unknown member; it may have "
+static const struct form listing_form = {LIMIT, CURSOR,
+                                         MAY_HAVE "user, client_id, offline_s, limit and cursor"};
+static const struct form removal_form = {CLIENT, USER, MAY_HAVE "user and client_id"};
+static const struct form prune_form = {USER, DRY_RUN,
+                                       MAY_HAVE "user, offline_s, dry_run and cursor"};
 
 static dun_err refuse(struct api_refusal *why, enum cmd_error code, const char *detail)
 {
@@ -46,50 +66,17 @@ static dun_err refuse(struct api_refusal *why, enum cmd_error code, const char *
     return DUN_E_DENIED;
 }
 
-static bool has_unknown_member(struct dun_slice body, size_t field_count)
+static bool has_unknown_member(struct dun_slice body, const struct form *form)
 {
     struct json_iter it;
     if (json_object(body, &it) != DUN_OK) return true;
     for (struct json_member m; json_next_member(&it, &m);) {
-        size_t i = 0;
-        while (i < field_count && !json_key_is(m.key, fields[i].name))
+        size_t i = form->first;
+        while (i <= form->last && !json_key_is(m.key, fields[i].name))
             i++;
-        if (i == field_count) return true;
+        if (i > form->last) return true;
     }
     return false;
-}
-
-/* The data of out->user stays NULL if the body names no user. */
-static dun_err decode_request(struct hub *h, struct dun_slice body, size_t field_count,
-                              struct request *out, struct api_refusal *why)
-{
-    *out = (struct request){0};
-    dun_err e = api_decode_empty(body, why);
-    if (e != DUN_OK) return e;
-    if (json_check_type(body, JSON_OBJECT) != DUN_OK) body = dun_slice_str("{}");
-    dun_buf_reserve(&h->scratch, body.len);
-    if (json_obj_read(body, fields, field_count, &h->scratch, out) != DUN_OK) {
-        (void)refuse(why, CMD_ERR_BAD_REQUEST,
-                     "user, client_id and cursor must be strings, and limit a whole number");
-        return DUN_E_MALFORMED;
-    }
-    if (has_unknown_member(body, field_count))
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "the body has an unknown member; it may have user and client_id, and for a "
-                      "listing also limit and cursor");
-    if (out->user.len > UINT16_MAX || out->client.len > SESSION_CLIENT_MAX)
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "a user has at most 65,535 bytes, and a client id at most 1,024");
-    if (h->options->mqtt.namespace == NULL)
-        return refuse(why, CMD_ERR_NOT_AVAILABLE,
-                      "MQTT is off at this peer, because mqtt.namespace is not set");
-    return DUN_OK;
-}
-
-static struct dun_slice write_root(const struct hub *h, char out[ROOT_SIZE])
-{
-    (void)snprintf(out, ROOT_SIZE, "%s:", h->options->mqtt.namespace);
-    return dun_slice_str(out);
 }
 
 static bool read_cursor(struct dun_slice text, uint64_t *from)
@@ -100,6 +87,41 @@ static bool read_cursor(struct dun_slice text, uint64_t *from)
     struct mp_reader r = mp_reader(dun_slice(bytes, len));
     *from = mp_read_uint(&r);
     return mp_ok(&r) && mp_at_end(&r);
+}
+
+/* The data of out->user stays NULL if the body names no user. */
+static dun_err decode_request(struct hub *h, struct dun_slice body, const struct form *form,
+                              struct request *out, struct api_refusal *why)
+{
+    *out = (struct request){.offline_s = ANY_AGE};
+    dun_err e = api_decode_empty(body, why);
+    if (e != DUN_OK) return e;
+    if (json_check_type(body, JSON_OBJECT) != DUN_OK) body = dun_slice_str("{}");
+    dun_buf_reserve(&h->scratch, body.len);
+    if (json_obj_read(body, fields + form->first, form->last - form->first + 1, &h->scratch, out) !=
+        DUN_OK) {
+        (void)refuse(why, CMD_ERR_BAD_REQUEST,
+                     "user, client_id and cursor must be strings, limit and offline_s whole "
+                     "numbers, and dry_run true or false");
+        return DUN_E_MALFORMED;
+    }
+    if (has_unknown_member(body, form)) return refuse(why, CMD_ERR_BAD_REQUEST, form->refusal);
+    if (out->user.len > UINT16_MAX || out->client.len > SESSION_CLIENT_MAX)
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "a user has at most 65,535 bytes, and a client id at most 1,024");
+    if (h->options->mqtt.namespace == NULL)
+        return refuse(why, CMD_ERR_NOT_AVAILABLE,
+                      "MQTT is off at this peer, because mqtt.namespace is not set");
+    if (out->cursor.len != 0 && !read_cursor(out->cursor, &out->from))
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "cursor is not from a result of this method; leave it out to begin again");
+    return DUN_OK;
+}
+
+static struct dun_slice write_root(const struct hub *h, char out[ROOT_SIZE])
+{
+    (void)snprintf(out, ROOT_SIZE, "%s:", h->options->mqtt.namespace);
+    return dun_slice_str(out);
 }
 
 static void write_cursor(struct json_obj *result, uint64_t from)
@@ -194,14 +216,10 @@ static struct dun_slice copy_name(uint8_t *to, struct dun_slice name)
 dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
     struct request q;
-    uint64_t from = 0;
-    dun_err e = decode_request(s->hub, body, DUN_COUNT(fields), &q, why);
+    dun_err e = decode_request(s->hub, body, &listing_form, &q, why);
     if (e != DUN_OK) return e;
     if (q.limit > LIMIT_MAX)
         return refuse(why, CMD_ERR_BAD_REQUEST, "limit is over 1000; continue with the cursor");
-    if (q.cursor.len != 0 && !read_cursor(q.cursor, &from))
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "cursor is not from a result of sessions; leave it out to begin again");
     if (!group_read_is_possible(s->hub))
         return refuse(why, CMD_ERR_NOT_AVAILABLE,
                       "this peer is an edge, which has no table of sessions; ask a voter");
@@ -214,7 +232,9 @@ dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusa
                                     .user = copy_name(l->names, q.user),
                                     .client = copy_name(l->names + q.user.len, q.client),
                                     .by_user = q.user.data != NULL,
-                                    .from = from};
+                                    .offline_s = q.offline_s,
+                                    .by_age = q.offline_s != ANY_AGE,
+                                    .from = q.from};
     if (api_call(s)->batch && !session_list_is_lookup(&l->list)) session_charge(s, WORK_TURN);
     group_read_ask(s, &l->read, l->list.root);
     return DUN_OK;
@@ -231,7 +251,7 @@ static void send_removal_error(struct session *s, dun_err e)
         api_call_unready(s);
     else
         api_call_error(s, convert_error(e),
-                       e == DUN_E_TIMEOUT ? "the session may be removed, or yet be; repeat the call"
+                       e == DUN_E_TIMEOUT ? "the removal may be done, or yet be; repeat the call"
                                           : dun_err_text(e));
 }
 
@@ -250,22 +270,69 @@ static void on_removed(struct session *s, uint32_t tag, const struct node_reply 
     api_call_answer(s, 200);
 }
 
+static void submit_removal(struct session *s, struct session_entry entry)
+{
+    char root[ROOT_SIZE], channel[DUN_CHANNEL_MAX];
+    struct dun_buf command = {0};
+    session_entry_write(&command, &entry);
+    dun_err e = publish_commands(s, 0, session_channel(write_root(s->hub, root), 0, channel),
+                                 dun_buf_view(&command));
+    dun_buf_deinit(&command);
+    if (e != DUN_OK) send_removal_error(s, e);
+}
+
 dun_err api_sessions_remove(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
     struct request q;
-    char root[ROOT_SIZE], channel[DUN_CHANNEL_MAX];
-    struct dun_buf command = {0};
-    dun_err e = decode_request(s->hub, body, REMOVAL_FIELDS, &q, why);
+    dun_err e = decode_request(s->hub, body, &removal_form, &q, why);
     if (e != DUN_OK) return e;
-    if (q.client.len == 0) return refuse(why, CMD_ERR_BAD_REQUEST, "client_id is required");
-    session_entry_write(&command,
-                        &(struct session_entry){.type = SESSION_REMOVE,
-                                                .user = q.user.len != 0 ? q.user : dun_slice("", 0),
-                                                .client = q.client});
+    if (q.client.len == 0)
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "client_id is required; sessions_prune removes sessions by user and age");
     api_call(s)->http.replied = on_removed;
-    e = publish_commands(s, 0, session_channel(write_root(s->hub, root), 0, channel),
-                         dun_buf_view(&command));
-    dun_buf_deinit(&command);
-    if (e != DUN_OK) send_removal_error(s, e);
+    submit_removal(s, (struct session_entry){.type = SESSION_REMOVE,
+                                             .user = q.user.len != 0 ? q.user : dun_slice("", 0),
+                                             .client = q.client});
+    return DUN_OK;
+}
+
+static void on_pruned(struct session *s, uint32_t tag, const struct node_reply *r)
+{
+    (void)tag;
+    /* Without a seq, the command was applied, but its result is no longer known. */
+    if (r->err != DUN_OK || r->seq == 0) {
+        send_removal_error(s, r->err != DUN_OK ? r->err : DUN_E_TIMEOUT);
+        return;
+    }
+    struct session_pruned page = session_prune_result(r->seq);
+    struct json_obj reply = json_obj_begin(api_call_body(s));
+    struct json_obj result = json_obj_object(&reply, "result");
+    json_obj_u64_always(&result, "num_sessions", page.count);
+    if (page.next != 0) write_cursor(&result, page.next);
+    json_obj_end(&result);
+    json_obj_end(&reply);
+    api_call_answer(s, 200);
+}
+
+dun_err api_sessions_prune(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct request q;
+    struct hub_status status;
+    dun_err e = decode_request(s->hub, body, &prune_form, &q, why);
+    if (e != DUN_OK) return e;
+    if (q.user.data == NULL || q.offline_s == ANY_AGE)
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "user and offline_s are required; an empty user means anonymous clients");
+    s->hub->ops.status(s->hub->ops.ctx, &status);
+    if (status.node.change.level == FORMAT_LEVEL_NONE) {
+        api_call_unready(s);
+        return DUN_OK;
+    }
+    if (!format_is_allowed(FORMAT_PRUNE, status.node.change.level))
+        return refuse(why, CMD_ERR_NOT_AVAILABLE,
+                      "a removal by age needs format level 3; run `dunlin cluster upgrade`");
+    struct session_list list = {.user = q.user, .offline_s = q.offline_s, .from = q.from};
+    api_call(s)->http.replied = on_pruned;
+    submit_removal(s, session_prune_entry(&list, q.dry_run));
     return DUN_OK;
 }

@@ -1,4 +1,4 @@
-/* transport/protocol/api/api_sessions.h: the methods that list a page of MQTT sessions, and remove one session.
+/* transport/protocol/api/api_sessions.h: the methods that list and remove MQTT sessions.
  * A listing reads this peer's table, so it needs a voter. A removal is a command, and works at any peer. */
 #ifndef DUN_TRANSPORT_PROTOCOL_API_SESSIONS_H
 #define DUN_TRANSPORT_PROTOCOL_API_SESSIONS_H
@@ -7,5 +7,6 @@
 
 dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_sessions_remove(struct session *s, struct dun_slice body, struct api_refusal *why);
+dun_err api_sessions_prune(struct session *s, struct dun_slice body, struct api_refusal *why);
 
 #endif
