@@ -49,6 +49,11 @@ bool dun_u16_set_remove(struct dun_u16_set *s, uint16_t n)
     uint32_t i = lower_bound(s, n);
     if (i == s->count || s->at[i] != n) return false;
     memmove(s->at + i, s->at + i + 1, (--s->count - i) * sizeof *s->at);
-    if (s->count == 0) dun_u16_set_deinit(s);
+    if (s->count == 0) {
+        dun_u16_set_deinit(s);
+    } else if (s->count < s->cap / 4) {
+        s->cap /= 2;
+        s->at = dun_realloc(s->at, s->cap * sizeof *s->at);
+    }
     return true;
 }

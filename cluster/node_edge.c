@@ -6,6 +6,7 @@
 #include "cluster/rules.h"
 #include "store/cache.h"
 #include "store/internal_channels.h"
+#include "store/state_memory.h"
 
 #include <stdio.h>
 

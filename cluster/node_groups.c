@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "store/sessions/clean.h"
+#include "store/state_memory.h"
 
 enum {
     MOVE_TICK_MS = 100, /* how often we check if groups that we lead need another primary */
@@ -343,6 +344,8 @@ void node_groups_tick(struct node *n)
                             format_is_allowed(FORMAT_STORE_RECORDS, groups_level(&n->groups)));
     store_allow_owed_records(shared->store,
                              format_is_allowed(FORMAT_BACKLOGS, groups_level(&n->groups)));
+    store_allow_state_users(shared->store,
+                            format_is_allowed(FORMAT_STATE_USERS, groups_level(&n->groups)));
     disks_compare(&n->peers);
     members_tick(&n->peers);
     founding_tick(&n->voters);

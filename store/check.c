@@ -94,8 +94,7 @@ static void check_group(const struct store *s, uint32_t group)
     DUN_ASSERT(values == g->values.map.count);
     DUN_ASSERT(indexed == tree_index_check(&g->tree));
     DUN_ASSERT(marks == g->marks);
-    store_values_check(&g->values);
-    session_table_check(g->sessions);
+    session_table_check(g->sessions, store_values_check(&g->values));
     check_parked(g);
     check_keys(g);
     store_origins_check(g->origins, g->clock_ms);
@@ -115,6 +114,8 @@ static void check_totals(const struct store *s)
         total.key_bytes += use.key_bytes;
         total.values += use.values;
         total.value_bytes += use.value_bytes;
+        total.user_bytes += use.user_bytes;
+        total.exempt_bytes += use.exempt_bytes;
         total.parked_bytes += use.parked_bytes;
     }
     DUN_ASSERT(memcmp(&total, &s->total, sizeof total) == 0);

@@ -54,7 +54,7 @@ uint64_t store_digest(const struct store *s, uint32_t group)
     for (const struct store_value *v = NULL; (v = store_values_next(&g->values, v)) != NULL;) {
         b.len = 0;
         mp_write_uint(&b, channels); /* a chain, because their order decides which expires first */
-        store_write_value(&b, v->msg, v->lane->ttl_ms);
+        store_write_value(&b, v->msg, v->lane->ttl_ms, store_value_user(v));
         channels = store_fixed_hash(dun_buf_view(&b));
     }
     const uint64_t all[] = {g->epoch,          g->epoch_floor,    g->clock_ms,

@@ -78,17 +78,22 @@ struct store_use store_group_use(const struct store_group *g)
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
     uint64_t state_bytes = g->values.bytes + session_table_bytes(g->sessions);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
-    return (struct store_use){.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
-                                       key_bytes + store_versions_bytes(&g->versions) +
-                                       state_bytes + tree_blocks_bytes(&g->blocks) +
-                                       backlogs_index_bytes(g->backlogs),
-                              .messages = g->messages,
-                              .channels = g->channels.count - g->marks,
-                              .keys = g->keys.map.count,
-                              .key_bytes = key_bytes,
-                              .values = g->values.map.count,
-                              .value_bytes = state_bytes,
-                              .parked_bytes = g->parked.bytes};
+    struct store_use use = {.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
+                                     key_bytes + store_versions_bytes(&g->versions) + state_bytes +
+                                     tree_blocks_bytes(&g->blocks) +
+                                     backlogs_index_bytes(g->backlogs),
+                            .messages = g->messages,
+                            .channels = g->channels.count - g->marks,
+                            .keys = g->keys.map.count,
+                            .key_bytes = key_bytes,
+                            .values = g->values.map.count,
+                            .value_bytes = state_bytes,
+                            .parked_bytes = g->parked.bytes};
+    if (g->sessions == NULL) return use;
+    use.bytes += g->sessions->users.own_bytes;
+    use.user_bytes = g->sessions->users.bytes;
+    use.exempt_bytes = g->sessions->exempt_bytes;
+    return use;
 }
 
 struct store_use store_group_enter(struct store *s, uint32_t group)
@@ -109,6 +114,8 @@ void store_group_leave(struct store *s, uint32_t group, struct store_use before)
     s->total.key_bytes += now.key_bytes - before.key_bytes;
     s->total.values += now.values - before.values;
     s->total.value_bytes += now.value_bytes - before.value_bytes;
+    s->total.user_bytes += now.user_bytes - before.user_bytes;
+    s->total.exempt_bytes += now.exempt_bytes - before.exempt_bytes;
     s->total.parked_bytes += now.parked_bytes - before.parked_bytes;
     if (s->guard.end != NULL) s->guard.end(s->guard.ctx, group);
 }

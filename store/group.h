@@ -31,6 +31,7 @@
 struct store_use {
     uint64_t bytes; /* all, including those below */
     uint64_t messages, channels, keys, key_bytes, values, value_bytes, parked_bytes;
+    uint64_t user_bytes, exempt_bytes; /* parts of value_bytes; see (1) and (5) of state_memory.h */
 };
 
 /* The pass over a group's channels after the namespaces have changed; see store_trim(). */
@@ -88,6 +89,7 @@ struct store {
     bool copies_owed;                   /* see store_allow_owed_records() */
     uint64_t shrinks;                   /* times that one was added, or its history shortened */
     uint64_t max_memory, state_memory;
+    bool state_is_hard, state_users;              /* see state_memory.h */
     uint32_t keys_max, channels_max, origins_max; /* of a group */
     uint8_t hash_key[16];
     struct store_guard guard;

@@ -1,7 +1,8 @@
 /* store/op.c: see the header. Per type, after the four common elements:
  *   PUBLISH  by id: unanswered, born; channel, key, data, tags, info; with a fence, also
- *            [connection, number, boot, packet id, has commands, state full]; unless it is plain, also
- *            skip, version, its epoch; if it is kept as a value, also state full, lifetime
+ *            [connection, number, boot, packet id, has commands, state full, (limit, other, excess, hard)];
+ *            unless it is plain, also skip, version, its epoch; if it is kept as a value, also
+ *            state full, lifetime
  *   DROP     until, keys before, [channel, ...]
  *   EPOCH    epoch
  *   SEAL     era, view, [name, id high, id low, ...]
@@ -26,6 +27,7 @@ enum {
     OP_SEAL_ELEMENTS = 7,
     OP_MEMBER_ELEMENTS = 3,
     OP_FENCE_ELEMENTS = 6,
+    OP_LIMIT_ELEMENTS = 4,
     OP_ELEMENTS_MAX = 17,
     OP_HEAD_MAX = 64, /* tags and integers of the longest head */
 };
@@ -72,15 +74,25 @@ static uint32_t publish_elements(const struct store_op *op)
            (o->keep ? OP_VALUE_ELEMENTS : 0) + store_fence_is_set(&o->fence);
 }
 
+static uint32_t fence_elements(const struct store_fence *f)
+{
+    return OP_FENCE_ELEMENTS + (f->limit.bytes_max != 0 ? OP_LIMIT_ELEMENTS : 0);
+}
+
 static void encode_fence(const struct store_fence *f, struct dun_buf *out)
 {
-    mp_write_array(out, OP_FENCE_ELEMENTS);
+    mp_write_array(out, fence_elements(f));
     mp_write_uint(out, f->conn);
     mp_write_uint(out, f->number);
     mp_write_uint(out, f->boot);
     mp_write_uint(out, f->packet_id);
     mp_write_bool(out, f->has_commands);
     mp_write_bool(out, f->state_full);
+    if (f->limit.bytes_max == 0) return;
+    mp_write_uint(out, f->limit.bytes_max);
+    mp_write_uint(out, f->limit.other_bytes);
+    mp_write_uint(out, f->limit.excess_bytes);
+    mp_write_bool(out, f->limit.is_hard);
 }
 
 static void encode_publish(const struct store_op *op, struct dun_buf *out)
@@ -161,7 +173,7 @@ static struct dun_slice take(struct mp_reader *r, size_t min, size_t max, dun_er
 static bool decode_fence(struct mp_reader *r, struct store_op *out)
 {
     struct store_fence *f = &out->publish.options.fence;
-    uint32_t count = mp_read_array(r, OP_FENCE_ELEMENTS);
+    uint32_t count = mp_read_array(r, OP_FENCE_ELEMENTS + OP_LIMIT_ELEMENTS);
     f->conn = mp_read_uint(r);
     f->number = mp_read_uint(r);
     f->boot = mp_read_uint(r);
@@ -169,7 +181,15 @@ static bool decode_fence(struct mp_reader *r, struct store_op *out)
     f->packet_id = (uint16_t)packet_id;
     f->has_commands = mp_read_bool(r);
     f->state_full = mp_read_bool(r);
-    return count == OP_FENCE_ELEMENTS && packet_id <= UINT16_MAX && store_fence_is_set(f) &&
+    if (count > OP_FENCE_ELEMENTS) {
+        f->limit.bytes_max = mp_read_uint(r);
+        f->limit.other_bytes = mp_read_uint(r);
+        f->limit.excess_bytes = mp_read_uint(r);
+        f->limit.is_hard = mp_read_bool(r);
+        if (f->limit.bytes_max > STORE_STATE_MAX || f->limit.other_bytes > STORE_STATE_MAX)
+            return false;
+    }
+    return count == fence_elements(f) && packet_id <= UINT16_MAX && store_fence_is_set(f) &&
            pattern_in_tree(out->publish.channel);
 }
 

@@ -27,6 +27,16 @@ enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 
 #define STORE_BORN_MS_MAX ((uint64_t)INT64_MAX)
 
+#define STORE_STATE_MAX ((uint64_t)1 << 56) /* of bytes_max and other_bytes below */
+
+/* The limit by which all voters judge an operation; see state_memory.h. It needs FORMAT_STATE_USERS. */
+struct store_state_limit {
+    uint64_t bytes_max;    /* state_memory; 0: the flags state_full count instead */
+    uint64_t other_bytes;  /* the state of the other groups */
+    uint64_t excess_bytes; /* what the common user holds above bytes_max */
+    bool is_hard;
+};
+
 /* Ties a publish in a tree to the connection of a session; see sessions/apply.h. All zeros: it has none. */
 struct store_fence {
     uint64_t conn;
@@ -36,6 +46,7 @@ struct store_fence {
     uint16_t packet_id; /* not 0: the session keeps it until it is released */
     bool has_commands;  /* the data is for the table of sessions, and is not published */
     bool state_full;    /* the sessions must not grow; the origin decides */
+    struct store_state_limit limit;
 };
 
 static inline bool store_fence_is_set(const struct store_fence *f)

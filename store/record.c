@@ -4,6 +4,8 @@
 #include "base/alloc.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
+#include "store/sessions/table.h"
+#include "store/state_memory.h"
 #include "store/tree.h"
 
 enum {
@@ -265,10 +267,11 @@ dun_err store_read_channel(struct mp_reader *r, struct store *s, struct store_gr
     return DUN_OK;
 }
 
-void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t ttl_ms)
+void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t ttl_ms,
+                       const struct dun_blob *user)
 {
     bool in_tree = pattern_in_tree(store_msg_origin(m));
-    mp_write_array(b, in_tree ? TREE_VALUE_ELEMENTS : VALUE_ELEMENTS);
+    mp_write_array(b, in_tree ? TREE_VALUE_ELEMENTS + (user != NULL ? 1U : 0U) : VALUE_ELEMENTS);
     mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
     mp_write_uint(b, m->epoch);
     mp_write_uint(b, ttl_ms);
@@ -278,11 +281,13 @@ void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t tt
     if (!in_tree) return;
     mp_write_uint(b, m->seq);
     mp_write_uint(b, m->time_ms);
+    if (user != NULL) mp_write_bytes(b, dun_blob_slice(user));
 }
 
-dun_err store_read_value(struct mp_reader *r, const struct store *s, struct store_group *g)
+dun_err store_read_value(struct mp_reader *r, struct store *s, struct store_group *g)
 {
-    uint32_t count = mp_read_array(r, TREE_VALUE_ELEMENTS);
+    uint32_t count = mp_read_array(r, TREE_VALUE_ELEMENTS + 1);
+    bool has_user = count > TREE_VALUE_ELEMENTS;
     struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
     uint64_t epoch = mp_read_uint(r), ttl_ms = mp_read_uint(r);
     struct dun_slice data = mp_read_bytes(r, DUN_PAYLOAD_MAX);
@@ -291,10 +296,11 @@ dun_err store_read_value(struct mp_reader *r, const struct store *s, struct stor
     if (!mp_ok(r) || name.len == 0 || data.len == 0) return DUN_E_MALFORMED;
     struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
     if (c == NULL || c->valued || epoch > c->epoch || tree_is_mark(c) ||
-        count != (c->in_tree ? TREE_VALUE_ELEMENTS : VALUE_ELEMENTS))
+        count - has_user != (c->in_tree ? TREE_VALUE_ELEMENTS : VALUE_ELEMENTS))
         return DUN_E_MALFORMED;
     uint64_t seq = c->in_tree ? mp_read_uint(r) : c->seq;
     uint64_t time_ms = c->in_tree ? mp_read_uint(r) : c->active_ms;
+    struct dun_slice user = has_user ? mp_read_bytes(r, STORE_USER_NAME_MAX) : dun_slice("", 0);
     if (!mp_ok(r) || seq == 0 || seq > c->seq || time_ms > c->active_ms ||
         !store_values_admit(&g->values, ttl_ms, time_ms))
         return DUN_E_MALFORMED;
@@ -305,5 +311,8 @@ dun_err store_read_value(struct mp_reader *r, const struct store *s, struct stor
     m->time_ms = time_ms;
     store_share_set_value(g, c, m, ttl_ms);
     store_msg_unref(m);
+    if (!has_user) return DUN_OK;
+    store_group_open_sessions(s, g);
+    store_value_charge(&g->values, c, session_user_of(&g->sessions->users, user));
     return DUN_OK;
 }

@@ -31,7 +31,9 @@ void store_write_channel(struct dun_buf *b, const struct store_group *g,
 void store_write_version(struct dun_buf *b, const struct store_group *g,
                          const struct store_channel *c);
 /* With the array around it. */
-void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t ttl_ms);
+/* @user as from store_value_user(). */
+void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t ttl_ms,
+                       const struct dun_blob *user);
 /* The same. @for_disk blanks a message that may not persist. */
 void store_write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk);
 /* @all: include what is local to this peer. */
@@ -44,8 +46,7 @@ dun_err store_read_key(struct mp_reader *r, const struct store *s,
                        struct store_group *g) DUN_MUST_USE;
 dun_err store_read_channel(struct mp_reader *r, struct store *s,
                            struct store_group *g) DUN_MUST_USE;
-dun_err store_read_value(struct mp_reader *r, const struct store *s,
-                         struct store_group *g) DUN_MUST_USE;
+dun_err store_read_value(struct mp_reader *r, struct store *s, struct store_group *g) DUN_MUST_USE;
 /* This one only reads. */
 dun_err store_read_message(struct mp_reader *r, struct store_old_msg *m) DUN_MUST_USE;
 /* Are the time and the epoch of @m those of a message before all that @c retains? */

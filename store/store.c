@@ -15,6 +15,7 @@
 #include "store/rules.h"
 #include "store/sessions/apply.h"
 #include "store/sessions/table.h"
+#include "store/state_memory.h"
 #include "store/tree.h"
 #include "store/tree_rules.h"
 
@@ -67,6 +68,7 @@ dun_err store_create(struct store **out, const struct store_config *c)
     memcpy(s->namespaces, c->namespaces, c->namespace_count * sizeof *s->namespaces);
     s->max_memory = c->max_memory;
     s->state_memory = c->state_memory != 0 ? c->state_memory : c->max_memory / STATE_SHARE;
+    s->state_is_hard = c->state_memory != 0;
     s->keys_max = c->keys_max != 0 ? c->keys_max : DUN_IDEMPOTENCY_PER_GROUP_MAX;
     s->key_window_ms = DUN_IDEMPOTENCY_TTL_MS;
     s->channels_max = c->channels_max != 0 ? c->channels_max : DUN_CHANNELS_PER_GROUP_MAX;
@@ -192,12 +194,43 @@ static void append(struct store *s, struct store_group *g, struct store_channel 
         store_share_set_value(g, c, NULL, 0);
 }
 
+/* Who publishes a message, as far as state_memory.h needs to know. */
+struct publisher {
+    const struct store_publish_options *options; /* for a will, those of the commands */
+    struct dun_slice user;                       /* counts only if the options have a limit */
+    bool is_will;
+};
+
+enum value_verdict { VALUE_CHARGED, VALUE_KEEPS_USER, VALUE_REFUSED };
+
 /* @c is NULL for a new channel. */
-static bool lacks_state_memory(const struct store_group *g, const struct store_channel *c,
-                               const struct store_op *op)
+static enum value_verdict judge_value(const struct store_group *g, const struct store_channel *c,
+                                      const struct store_op *op, const struct publisher *by)
 {
-    size_t bytes = op->publish.data.len + op->publish.tags.len + op->publish.info.len;
-    return op->publish.options.state_full && (c == NULL || store_value_grows(&g->values, c, bytes));
+    size_t payload = op->publish.data.len + op->publish.tags.len + op->publish.info.len;
+    uint64_t before = c == NULL ? 0 : store_value_bytes(&g->values, c);
+    uint64_t after = store_value_cost(op->publish.channel.len, payload);
+    /* A refused user takes over no charge, or the earlier user could fill the state again and again. */
+    if (after <= before)
+        return store_state_admits(g, by->options, by->user, STORE_GROWTH_VALUE, 1)
+                   ? VALUE_CHARGED
+                   : VALUE_KEEPS_USER;
+    enum store_growth growth = STORE_GROWTH_VALUE;
+    if (by->is_will) growth = before == 0 ? STORE_GROWTH_WILL_VALUE : STORE_GROWTH_WILL_UPDATE;
+    return store_state_admits(g, by->options, by->user, growth, after - before) ? VALUE_CHARGED
+                                                                                : VALUE_REFUSED;
+}
+
+/* Carries out @verdict for the value that @c has just got. */
+static void settle_value(struct store_group *g, struct store_channel *c, enum value_verdict verdict,
+                         const struct publisher *by)
+{
+    /* Only a will is published without room. The earlier value ends too, since it may say "online". */
+    if (verdict == VALUE_REFUSED) store_share_set_value(g, c, NULL, 0);
+    if (verdict != VALUE_CHARGED || g->sessions == NULL || !c->in_tree) return;
+    bool has_user = by->options->fence.limit.bytes_max != 0;
+    store_value_charge(&g->values, c,
+                       has_user ? session_user_of(&g->sessions->users, by->user) : NULL);
 }
 
 static bool is_outdated(struct store_version last, const struct store_publish_options *o)
@@ -243,7 +276,8 @@ static bool deletes_nothing(const struct store_group *g, const struct store_chan
 }
 
 static void publish_to_log(struct store *s, struct store_group *g, const struct store_op *op,
-                           struct dun_blob *body, struct store_result *out)
+                           struct dun_blob *body, const struct publisher *by,
+                           struct store_result *out)
 {
     struct dun_slice name = op->publish.channel;
     uint64_t hash = store_name_hash(s, name);
@@ -256,7 +290,9 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
     }
     out->duplicate =
         c != NULL && is_outdated(store_version_get(&g->versions, c), &op->publish.options);
-    if (!out->duplicate && lacks_state_memory(g, c, op)) {
+    enum value_verdict verdict =
+        op->publish.options.keep ? judge_value(g, c, op, by) : VALUE_KEEPS_USER;
+    if (!out->duplicate && verdict == VALUE_REFUSED && !by->is_will) {
         out->err = DUN_E_STATE_FULL;
         return;
     }
@@ -274,6 +310,7 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
     }
     if (!out->duplicate) {
         append(s, g, c, op, body);
+        settle_value(g, c, verdict, by);
         remove_history(s, g, op);
         if (dun_slice_starts(name, STORE_CLEAR_VERSIONS_PREFIX)) store_versions_clear(&g->versions);
         out->msg = s->last;
@@ -293,7 +330,8 @@ static void apply_commands(struct store *s, struct store_group *g, const struct 
         struct store_result result = {0};
         dun_err e = store_op_decode(mp_read_bytes(&r, DUN_OP_MAX), &derived);
         DUN_ASSERT(e == DUN_OK);
-        publish_to_log(s, g, &derived, NULL, &result);
+        struct publisher by = {&op->publish.options, mp_read_bytes(&r, UINT16_MAX), true};
+        publish_to_log(s, g, &derived, NULL, &by, &result);
         if (result.msg == NULL) continue;
         if (s->derived_count == s->derived_cap) {
             s->derived_cap = 2 * s->derived_cap + 4;
@@ -313,7 +351,8 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     struct dun_slice name = op->publish.channel, key = op->publish.key;
     const struct store_fence *fence = &op->publish.options.fence;
     struct store_key_id id;
-    if (fence->number != 0) out->err = sessions_admit(g, fence);
+    struct publisher by = {.options = &op->publish.options};
+    if (fence->number != 0) out->err = sessions_admit(g, by.options, &by.user);
     if (out->err != DUN_OK) return;
     if (fence->has_commands) {
         apply_commands(s, g, op, out);
@@ -344,7 +383,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
         out->seq = STORE_SEQ_SKIPPED;
         out->epoch = g->epoch;
     } else {
-        publish_to_log(s, g, op, body, out);
+        publish_to_log(s, g, op, body, &by, out);
     }
     if (fence->packet_id != 0 && out->err == DUN_OK) sessions_published(g, fence);
     if (key.len != 0 && out->msg != NULL)
@@ -690,11 +729,6 @@ const struct store_namespace *store_namespaces(const struct store *s, uint32_t *
 {
     *count = s->namespace_count;
     return s->namespaces;
-}
-
-bool store_state_full(const struct store *s)
-{
-    return s->total.value_bytes >= s->state_memory;
 }
 
 bool store_group_is_empty(const struct store *s, uint32_t group)

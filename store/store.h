@@ -42,7 +42,7 @@ struct store_config {
     const struct store_namespace *namespaces; /* copied; entry "" required */
     uint32_t namespace_count;
     uint64_t max_memory;   /* bytes of retained messages, channels, keys and last values */
-    uint64_t state_memory; /* the part of that for last values; 0: a quarter */
+    uint64_t state_memory; /* the part of that for state_memory.h; 0: a quarter, not hard */
     bool adds_namespaces;  /* an unknown namespace is added, with the options of the entry "" */
     uint8_t hash_key[16];  /* keys the tables against flooding; any value */
     /* Entries of a group's tables, the same on every peer; 0: the most. Lower in the
@@ -80,7 +80,7 @@ void store_allow_owed_records(struct store *s, bool allowed);
 struct store_result {
     enum store_op_type type;
     dun_err err; /* DUN_OK; DUN_E_FULL: a table of the group is at its limit, nothing published, nor
-                  * will be by a repeat; DUN_E_STATE_FULL: likewise, by the option state_full;
+                  * will be by a repeat; DUN_E_STATE_FULL: likewise, by state_memory.h;
                   * DUN_E_CONFLICT: its fence refuses it (sessions/apply.h);
                   * DUN_E_STALE: repeat of a request that was published;
                   * DUN_E_TIMEOUT: a request by id, not applied now, whose outcome is unknown */
@@ -154,8 +154,6 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms);
 void store_fit_keys(struct store *s);
 /* Is the keys' share of the memory used up? Then do not propose publishes with a key. */
 bool store_keys_full(const struct store *s);
-/* Is state_memory used up? Then propose last values with the option state_full. */
-bool store_state_full(const struct store *s);
 
 struct store_position {
     uint64_t epoch;     /* of the channel; if it is new, the one it will begin with, which in a feed

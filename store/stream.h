@@ -22,7 +22,7 @@
  *   INTENT   [bytes]    only if the group has applied one
  *   SKIPS    [operation, ...]    only if the group has had any; see skips.h
  *   SESSION  as in sessions/table_stream.c
- *   VALUE    [channel, epoch, lifetime, data, tags, info, (seq, time)]         as in values.h
+ *   VALUE    [channel, epoch, lifetime, data, tags, info, (seq, time, (user))] as in values.h
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info, (previous seq)]     the tables
  *   OWED     as MESSAGE, for one that only backlogs keep                       among those

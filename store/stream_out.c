@@ -20,6 +20,7 @@ struct table_chunk {
 struct held_value {
     struct store_msg *msg;
     uint64_t ttl_ms;
+    struct dun_blob *user;
 };
 
 struct store_stream_out {
@@ -125,8 +126,17 @@ static void hold_values(struct store_stream_out *o, const struct store_values *t
 {
     if (t->map.count == 0 || !rules_snapshot_has_values()) return;
     o->values = dun_malloc(t->map.count * sizeof *o->values);
-    for (const struct store_value *v = NULL; (v = store_values_next(t, v)) != NULL;)
-        o->values[o->value_count++] = (struct held_value){store_msg_ref(v->msg), v->lane->ttl_ms};
+    for (const struct store_value *v = NULL; (v = store_values_next(t, v)) != NULL;) {
+        struct dun_blob *user = rules_snapshot_has_users() ? store_value_user(v) : NULL;
+        o->values[o->value_count++] = (struct held_value){store_msg_ref(v->msg), v->lane->ttl_ms,
+                                                          user == NULL ? NULL : dun_blob_ref(user)};
+    }
+}
+
+static void release_value(struct held_value v)
+{
+    store_msg_unref(v.msg);
+    dun_blob_unref(v.user);
 }
 
 struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op)
@@ -170,7 +180,7 @@ void store_stream_out_destroy(struct store_stream_out *o)
     while (!dun_slist_empty(&o->tables))
         dun_blob_unref(pop_table_chunk(o));
     while (o->next_value < o->value_count)
-        store_msg_unref(o->values[o->next_value++].msg);
+        release_value(o->values[o->next_value++]);
     dun_free(o->values);
     store_walk_end(&o->walk);
     dun_buf_deinit(&o->chunk);
@@ -184,8 +194,8 @@ static void write_record(struct store_stream_out *o, const struct store_stream_l
     struct dun_slice op;
     if (o->next_value < o->value_count) {
         struct held_value v = o->values[o->next_value++];
-        store_write_value(record(o, STORE_RECORD_VALUE), v.msg, v.ttl_ms);
-        store_msg_unref(v.msg);
+        store_write_value(record(o, STORE_RECORD_VALUE), v.msg, v.ttl_ms, v.user);
+        release_value(v);
         return;
     }
     if (log->next(log->ctx, &time_ms, &op)) {

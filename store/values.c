@@ -14,16 +14,15 @@ enum {
     PAYLOAD_STEP = 64
 };
 
-/* Depends on no local detail, because all peers must agree on whether a value grows. */
-static uint64_t cost_of(const struct store_channel *c, size_t payload_bytes)
+uint64_t store_value_cost(size_t name_bytes, size_t payload_bytes)
 {
-    return VALUE_OVERHEAD + 2 * (uint64_t)c->name_len +
+    return VALUE_OVERHEAD + 2 * (uint64_t)name_bytes +
            (payload_bytes + PAYLOAD_STEP - 1) / PAYLOAD_STEP * PAYLOAD_STEP;
 }
 
 static uint64_t cost_of_value(const struct store_value *v)
 {
-    return cost_of(v->channel, store_msg_payload_bytes(v->msg));
+    return store_value_cost(v->channel->name_len, store_msg_payload_bytes(v->msg));
 }
 
 static bool is_of_channel(const struct dun_map_node *node, const void *channel)
@@ -139,12 +138,6 @@ uint64_t store_value_bytes(const struct store_values *t, const struct store_chan
     return c->valued ? cost_of_value(find_value(t, c)) : 0;
 }
 
-bool store_value_grows(const struct store_values *t, const struct store_channel *c, size_t bytes)
-{
-    const struct store_value *v = find_value(t, c);
-    return v == NULL || cost_of(c, bytes) > cost_of_value(v);
-}
-
 bool store_values_admit(const struct store_values *t, uint64_t ttl_ms, uint64_t time_ms)
 {
     const struct store_lane *lane = t->lanes;
@@ -165,6 +158,7 @@ void store_value_set(struct store_values *t, struct store_channel *c, struct sto
 {
     DUN_ASSERT(m->seq == c->seq || (c->in_tree && m->seq < c->seq));
     struct store_value *v = find_value(t, c);
+    uint64_t before = v == NULL ? 0 : cost_of_value(v);
     if (v == NULL) {
         v = dun_calloc(1, sizeof *v + (c->in_tree ? 0 : 2 * sizeof(struct store_value *)));
         v->channel = c;
@@ -177,13 +171,30 @@ void store_value_set(struct store_values *t, struct store_channel *c, struct sto
     }
     v->msg = store_msg_ref(m);
     t->bytes += cost_of_value(v);
+    if (v->user != NULL) session_user_charge(v->user, before, cost_of_value(v));
     join_lane(t, v, ttl_ms);
+}
+
+static void move_charge(struct store_value *v, struct session_user *user)
+{
+    if (v->user == user) return;
+    if (user != NULL) session_user_charge(user, 0, cost_of_value(v));
+    if (v->user != NULL) session_user_charge(v->user, cost_of_value(v), 0);
+    v->user = user;
+}
+
+void store_value_charge(struct store_values *t, const struct store_channel *c,
+                        struct session_user *user)
+{
+    DUN_ASSERT(c->valued);
+    move_charge(find_value(t, c), user);
 }
 
 void store_value_remove(struct store_values *t, struct store_channel *c)
 {
     struct store_value *v = find_value(t, c);
     if (v == NULL) return;
+    move_charge(v, NULL);
     release_message(t, v);
     c->valued = false;
     tree_index_note_value(c);
@@ -232,9 +243,9 @@ const struct store_value *store_values_next(const struct store_values *t,
     return value_at(next != NULL || lane == NULL ? next : dun_list_first(&lane->values));
 }
 
-void store_values_check(const struct store_values *t)
+uint64_t store_values_check(const struct store_values *t)
 {
-    uint64_t bytes = 0, count = 0;
+    uint64_t bytes = 0, charged = 0, count = 0;
     const struct store_value *before = NULL;
     for (const struct store_value *v; (v = store_values_next(t, before)) != NULL; before = v) {
         DUN_ASSERT(find_value(t, v->channel) == v);
@@ -249,7 +260,9 @@ void store_values_check(const struct store_values *t)
         DUN_ASSERT(v->channel->in_tree ||
                    store_values_seek(t, store_channel_name(v->channel), true) == v->channel);
         bytes += cost_of_value(v);
+        if (v->user != NULL) charged += cost_of_value(v);
         count++;
     }
     DUN_ASSERT(bytes == t->bytes && count == t->map.count);
+    return charged;
 }

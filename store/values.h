@@ -12,6 +12,7 @@
 #define DUN_STORE_VALUES_H
 
 #include "store/channel.h"
+#include "store/sessions/users.h"
 
 struct store_lane {
     struct store_lane *next;
@@ -25,6 +26,7 @@ struct store_value {
     struct store_lane *lane;
     struct store_channel *channel;
     struct store_msg *msg;
+    struct session_user *user;   /* who is charged for it; NULL: the common user */
     struct store_value *child[]; /* two, or none in a tree */
 };
 
@@ -41,13 +43,16 @@ void store_values_deinit(struct store_values *t);
 /* Borrowed. NULL: @c has none. */
 struct store_msg *store_value_of(const struct store_values *t, const struct store_channel *c);
 uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c);
-/* Would a value with so many bytes of payload cost more than what @c has now? */
-bool store_value_grows(const struct store_values *t, const struct store_channel *c, size_t bytes);
+/* Depends on no local detail, because all peers must agree on whether a value grows. */
+uint64_t store_value_cost(size_t name_bytes, size_t payload_bytes);
 /* May a value from @time_ms go to the end of its lane? */
 bool store_values_admit(const struct store_values *t, uint64_t ttl_ms, uint64_t time_ms);
-/* Makes @m the value of @c, with a reference of its own. */
+/* Makes @m the value of @c, with a reference of its own. It keeps the user of an earlier value. */
 void store_value_set(struct store_values *t, struct store_channel *c, struct store_msg *m,
                      uint64_t ttl_ms);
+/* Charges the value of @c to @user from now on, or with NULL to the common user. */
+void store_value_charge(struct store_values *t, const struct store_channel *c,
+                        struct session_user *user);
 void store_value_remove(struct store_values *t, struct store_channel *c); /* if it has one */
 /* The next channel whose value has reached the end of its lifetime, or NULL. */
 struct store_channel *store_values_expired(const struct store_values *t, uint64_t now_ms);
@@ -63,6 +68,13 @@ const struct store_value *store_values_next(const struct store_values *t,
 /* The first channel of (3) whose name is after @name, or is that name if @inclusive. NULL: none. */
 const struct store_channel *store_values_seek(const struct store_values *t, struct dun_slice name,
                                               bool inclusive);
-void store_values_check(const struct store_values *t);
+/* Returns the bytes that are charged to MQTT users. */
+uint64_t store_values_check(const struct store_values *t);
+
+/* Returns the name of the user of @v, or NULL for the common user. */
+static inline struct dun_blob *store_value_user(const struct store_value *v)
+{
+    return v->user == NULL ? NULL : v->user->name;
+}
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cluster/rules.h"
+#include "store/state_memory.h"
 
 enum {
     /* How long an idle origin is remembered; far longer than any origin waits for a result. */
@@ -159,8 +160,19 @@ dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct store_o
 {
     DUN_ASSERT(op->request != 0);
     uint64_t written;
-    if (vsr_is_primary(admit->groups->at[group])) return admit_copy(admit, group, op, after, bytes);
-    return admit_forward(admit, group, after, bytes, &written);
+    struct store_publish_options options = op->publish.options;
+    struct dun_blob *stamped = NULL;
+    if (store_state_stamp(admit->shared->store, group, &options)) {
+        struct store_op copy = *op;
+        copy.publish.options = options;
+        stamped = local_encode(admit->local, &copy);
+        bytes = dun_blob_slice(stamped);
+    }
+    dun_err e = vsr_is_primary(admit->groups->at[group])
+                    ? admit_copy(admit, group, op, after, bytes)
+                    : admit_forward(admit, group, after, bytes, &written);
+    dun_blob_unref(stamped);
+    return e;
 }
 
 void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame *f)

@@ -3,6 +3,7 @@
 #include "cluster/edge/client.h"
 #include "cluster/publish/submit.h"
 #include "cluster/rules.h"
+#include "store/state_memory.h"
 
 /* A message goes up to the voter and down again before its result, at 1 Mbit/s in the worst case. */
 enum { EDGE_MS_PER_KIB = 20 };

@@ -6,6 +6,7 @@
 #include "cluster/format.h"
 #include "store/deletion.h"
 #include "store/pattern.h"
+#include "store/state_memory.h"
 
 enum {
     RETRY_MS = 300,  /* a submit that has no result after so long is sent again */
@@ -205,6 +206,9 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
     op.publish.options = ev->submit.options;
     op.publish.options.state_full = op.publish.options.keep && route.state_full;
     op.publish.options.fence.state_full = route.state_full;
+    /* An edge does not know the state, so its voter does this in admit_for_edge(). */
+    if (submits->route == &route_to_primary)
+        (void)store_state_stamp(submits->shared->store, group, &op.publish.options);
     if (op.publish.options.fence.has_commands)
         op.publish.options.fence.boot = submits->local->config.boot;
     if (op.publish.options.value_ttl_ms > STORE_TTL_ANNOUNCED && !knows_deletions(submits))

@@ -5,6 +5,7 @@
 #include "cluster/rules.h"
 #include "store/deletion.h"
 #include "store/pattern.h"
+#include "store/state_memory.h"
 
 #include <stdio.h>
 

@@ -8,18 +8,21 @@
 #include "store/sessions/subs.h"
 #include "store/tree.h"
 
-/* So much is taken even if state memory is full, because ordinary clients cannot work without it. */
-enum { SMALL_WILL_MAX = 1024, FEW_UNRELEASED = 64 };
-
-dun_err sessions_admit(struct store_group *g, const struct store_fence *fence)
+dun_err sessions_admit(struct store_group *g, const struct store_publish_options *o,
+                       struct dun_slice *user)
 {
+    const struct store_fence *fence = &o->fence;
     if (fence->number == 0) return DUN_OK;
     struct session_record *r = session_of_conn(g->sessions, fence->conn);
     if (r == NULL || r->owner == NULL) return rules_fence_refuses(true) ? DUN_E_CONFLICT : DUN_OK;
     if (rules_number_refuses(fence->number != r->number + 1)) return DUN_E_CONFLICT;
     r->number = fence->number;
-    bool has_many = r->state != NULL && r->state->unreleased.count >= FEW_UNRELEASED;
-    return fence->packet_id != 0 && fence->state_full && has_many ? DUN_E_STATE_FULL : DUN_OK;
+    *user = session_key_of(r).user;
+    if (fence->packet_id == 0) return DUN_OK;
+    bool has_many = r->state != NULL && r->state->unreleased.count >= SESSION_FEW_UNRELEASED;
+    enum store_growth growth = has_many ? STORE_GROWTH_SESSION : STORE_GROWTH_FEW_IDENTIFIERS;
+    return store_state_admits(g, o, *user, growth, SESSION_UNRELEASED_COST) ? DUN_OK
+                                                                            : DUN_E_STATE_FULL;
 }
 
 void sessions_published(struct store_group *g, const struct store_fence *fence)
@@ -139,6 +142,37 @@ static void resume(struct session_run *run, struct session_record *r)
     run->result = SESSION_FOUND;
 }
 
+/* Returns by how much the will of @e costs more than that of @r, which may be NULL. */
+static uint64_t will_growth(const struct session_record *r, const struct session_entry *e)
+{
+    uint64_t before = r == NULL ? 0 : session_will_cost(dun_blob_text(r->will));
+    return session_will_cost(e->will) > before ? session_will_cost(e->will) - before : 0;
+}
+
+/* @r is the earlier session of @key, or NULL. */
+static bool has_room_to_attach(const struct session_run *run, struct session_key key,
+                               const struct session_record *r, const struct session_entry *e)
+{
+    bool resumes = r != NULL && is_persistent(r);
+    uint64_t bytes = will_growth(r, e);
+    if (e->expiry_s != 0 && !resumes)
+        bytes += session_record_cost(key) + SESSION_STATE_COST;
+    else if (e->will.len <= SESSION_SMALL_WILL_MAX)
+        return true;
+    return session_may_grow(run, e->user,
+                            resumes ? STORE_GROWTH_RESUMED_WILL : STORE_GROWTH_SESSION, bytes);
+}
+
+/* A small will is exempt because it ends with its connection. So without room, it gets no delay. */
+static uint32_t grant_delay(const struct session_run *run, const struct session_record *r,
+                            const struct session_entry *e)
+{
+    if (e->delay_s == 0 || r == NULL || !is_persistent(r)) return (uint32_t)e->delay_s;
+    uint64_t bytes = will_growth(r->state->will_delay_s != 0 ? r : NULL, e);
+    return session_may_grow(run, e->user, STORE_GROWTH_DELAYED_WILL, bytes) ? (uint32_t)e->delay_s
+                                                                            : 0;
+}
+
 static dun_err attach(struct session_run *run, const struct session_entry *e)
 {
     struct session_table *t = run->table;
@@ -149,9 +183,8 @@ static dun_err attach(struct session_run *run, const struct session_entry *e)
         e->expiry_s > UINT32_MAX || e->delay_s > UINT32_MAX)
         return DUN_E_MALFORMED;
     struct session_record *r = session_find(t, key);
-    bool grows =
-        e->will.len > SMALL_WILL_MAX || (e->expiry_s != 0 && (r == NULL || !is_persistent(r)));
-    if (run->fence->state_full && grows) return DUN_E_STATE_FULL;
+    if (!has_room_to_attach(run, key, r, e)) return DUN_E_STATE_FULL;
+    uint32_t delay_s = grant_delay(run, r, e);
     if (r != NULL && r->owner != NULL && (e->flags & SESSION_IF_FREE) != 0) {
         run->result = SESSION_IN_USE;
         return DUN_OK;
@@ -172,7 +205,7 @@ static dun_err attach(struct session_run *run, const struct session_entry *e)
     struct session_state *s = session_state_of(t, r);
     s->epoch = run->epoch;
     s->expiry_s = (uint32_t)e->expiry_s;
-    s->will_delay_s = (uint32_t)e->delay_s;
+    s->will_delay_s = delay_s;
     return DUN_OK;
 }
 
@@ -230,6 +263,8 @@ void sessions_apply(struct store_group *g, const struct store_op *op, struct sto
     struct dun_slice channel = op->publish.channel;
     struct mp_reader in = mp_reader(op->publish.data);
     struct session_run run = {.table = g->sessions,
+                              .group = g,
+                              .op = op,
                               .fence = &op->publish.options.fence,
                               .root = dun_slice(channel.data, pattern_root_len(channel)),
                               .clock_ms = g->clock_ms,
@@ -239,6 +274,7 @@ void sessions_apply(struct store_group *g, const struct store_op *op, struct sto
                               .publishes = publishes};
     for (struct session_entry e; out->err == DUN_OK && session_entry_read(&in, &e);)
         out->err = apply_entry(&run, &e);
+    session_count_exempt(run.table, session_of_conn(run.table, run.fence->conn));
     session_lend_slots(&run);
     session_flush_notices(&run);
     if (!mp_ok(&in)) out->err = DUN_E_MALFORMED;

@@ -8,11 +8,13 @@
 
 #include "store/group.h"
 
-/* Errors: DUN_E_CONFLICT (1) refuses @fence; DUN_E_STATE_FULL its packet identifier has no room. */
-dun_err sessions_admit(struct store_group *g, const struct store_fence *fence);
+/* Sets *@user to that of the connection in the fence of @o.
+ * Errors: DUN_E_CONFLICT (1) refuses the fence; DUN_E_STATE_FULL its packet identifier has no room. */
+dun_err sessions_admit(struct store_group *g, const struct store_publish_options *o,
+                       struct dun_slice *user);
 void sessions_published(struct store_group *g, const struct store_fence *fence); /* for (3) */
 /* Carries out the commands of @op, and sets out->err and out->seq. Appends the wills and notices that the
- * caller must publish to @publishes, each an encoded operation as msgpack bytes. */
+ * caller must publish to @publishes, each an encoded operation and its user, as msgpack bytes. */
 void sessions_apply(struct store_group *g, const struct store_op *op, struct store_result *out,
                     struct dun_buf *publishes);
 

@@ -3,6 +3,7 @@
 
 #include "store/group.h"
 #include "store/sessions/table.h"
+#include "store/state_memory.h"
 
 enum {
     BREAK_MS = 2500, /* after such a break between two calls, the grace begins again */
@@ -85,6 +86,7 @@ bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions
         .publish = {.channel = session_channel(session_key_of(named).root, 0, name),
                     .data = dun_buf_view(&commands),
                     .options.fence.has_commands = true}};
+    (void)store_state_stamp(s, group, &publish.publish.options);
     store_op_encode(&publish, op);
     dun_buf_deinit(&commands);
     return true;

@@ -15,7 +15,7 @@ enum {
     SESSION_FILTER_MAX = 2 * DUN_CHANNEL_MAX,
     SESSION_SUBS_BYTES_MAX = 960 << 10, /* of a session, so that one command can name them all */
     SESSION_SLOTS = 32,                 /* of a share */
-    SESSION_MEMBERS_MAX = 1024          /* likewise */
+    SESSION_MEMBERS_MAX = 1024 /* a share with so many connected members takes no new one */
 };
 
 /* The seq in the result of commands. */

@@ -11,6 +11,9 @@
     X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")  \
     X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again") \
     X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")  \
+    X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")        \
+    X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")           \
+    X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values") \
     X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -46,6 +49,23 @@ static inline bool rules_publish_records_identifier(void)
 static inline bool rules_slot_waits_for_return(bool is_held)
 {
     return is_held && !DUN_MUTATE(MUTATION_SLOT_LENT_TWICE);
+}
+
+/* Unless the operator has set a hard limit, small users go on beyond state_memory. */
+static inline bool rules_state_limit_is_for_all(bool is_hard)
+{
+    return is_hard || DUN_MUTATE(MUTATION_ONE_STATE_LIMIT);
+}
+
+/* The more a user holds, the earlier it stops, so it leaves room for the others. */
+static inline bool rules_user_may_grow(bool is_small_enough)
+{
+    return is_small_enough || DUN_MUTATE(MUTATION_GREEDY_USER);
+}
+
+static inline bool rules_snapshot_has_users(void)
+{
+    return !DUN_MUTATE(MUTATION_STREAM_DROPS_USERS);
 }
 
 static inline bool rules_snapshot_has_sessions(void)

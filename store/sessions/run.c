@@ -12,6 +12,7 @@ void session_flush_notices(struct session_run *run)
                                       .data = dun_buf_view(&run->notices)}};
     store_op_encode(&op, &bytes);
     mp_write_bytes(run->publishes, dun_buf_view(&bytes));
+    mp_write_bytes(run->publishes, dun_slice("", 0));
     dun_buf_deinit(&bytes);
     dun_buf_deinit(&run->notices);
 }
@@ -32,6 +33,8 @@ void session_notify(struct session_run *run, const struct session_record *r,
 
 void session_publish_will(struct session_run *run, struct session_record *r)
 {
-    if (r->will != NULL) mp_write_bytes(run->publishes, dun_blob_slice(r->will));
+    if (r->will == NULL) return;
+    mp_write_bytes(run->publishes, dun_blob_slice(r->will));
+    mp_write_bytes(run->publishes, session_key_of(r).user);
     session_set_will(run->table, r, dun_slice("", 0));
 }

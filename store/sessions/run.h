@@ -3,20 +3,29 @@
 #define DUN_STORE_SESSIONS_RUN_H
 
 #include "store/sessions/table.h"
+#include "store/state_memory.h"
 
 struct session_run {
     struct session_table *table;
+    const struct store_group *group;
+    const struct store_op *op;
     const struct store_fence *fence;
     struct dun_slice root;
     uint64_t clock_ms, epoch, head; /* of the group and its trees */
     uint64_t result;                /* SESSION_DONE, or what a command has made of it */
-    bool refused;                   /* a subscription had no room, but the others are made */
+    bool judged, refused;           /* its new subscriptions, which have room either all or none */
     struct dun_buf *publishes;      /* see sessions_apply() */
     /* Notices to one worker gather here, so that they take few messages. */
     struct dun_buf notices;
     char channel[DUN_CHANNEL_MAX];
     size_t channel_len;
 };
+
+static inline bool session_may_grow(const struct session_run *run, struct dun_slice user,
+                                    enum store_growth growth, uint64_t bytes)
+{
+    return store_state_admits(run->group, &run->op->publish.options, user, growth, bytes);
+}
 
 /* Sends @notice about the connection of @r to the worker that serves it. */
 void session_notify(struct session_run *run, const struct session_record *r,

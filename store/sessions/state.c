@@ -2,13 +2,24 @@
 #include "store/sessions/state.h"
 
 #include "base/alloc.h"
-#include "store/msg.h"
+#include "store/sessions/table.h"
 
-enum { UNRELEASED_COST = 4 /* a set is at least half full when it grows */ };
-
-static uint64_t sub_cost(const struct session_sub *sub)
+/* A part of @s that cost @before bytes now costs @after. */
+static void charge_state(struct session_states *all, const struct session_state *s, uint64_t before,
+                         uint64_t after)
 {
-    return store_heap_cost(sizeof *sub + sub->len) + 2 * sizeof(void *);
+    all->bytes = all->bytes - before + after;
+    session_user_charge(s->record->user, before, after);
+}
+
+/* The session had @count_before unreleased identifiers. */
+static void charge_unreleased(struct session_states *all, const struct session_state *s,
+                              uint64_t count_before)
+{
+    uint64_t before = count_before * SESSION_UNRELEASED_COST;
+    uint64_t after = (uint64_t)s->unreleased.count * SESSION_UNRELEASED_COST;
+    all->unreleased_bytes = all->unreleased_bytes - before + after;
+    charge_state(all, s, before, after);
 }
 
 /* ---- shares ---- */
@@ -16,6 +27,15 @@ static uint64_t sub_cost(const struct session_sub *sub)
 void session_share_touch(struct session_states *all, struct session_share *share)
 {
     if (!dun_list_linked(&share->in_changed)) dun_list_append(&all->changed, &share->in_changed);
+}
+
+static void place_member(struct session_sub *sub)
+{
+    dun_list_remove(&sub->in_share);
+    if (sub->state->record->owner != NULL)
+        dun_list_prepend(&sub->share->members, &sub->in_share);
+    else
+        dun_list_append(&sub->share->members, &sub->in_share);
 }
 
 void session_share_join(struct session_states *all, struct session_share *share, uint64_t hash,
@@ -26,10 +46,10 @@ void session_share_join(struct session_states *all, struct session_share *share,
         for (uint32_t i = 0; i < SESSION_SLOTS; i++)
             share->slots[i].seq = sub->seq;
         dun_map_insert(&all->shares, &share->node, hash);
-        all->bytes += store_heap_cost(sizeof *share);
+        charge_state(all, sub->state, 0, SESSION_SHARE_COST);
     }
     sub->share = share;
-    dun_list_append(&share->members, &sub->in_share);
+    place_member(sub);
     share->member_count++;
 }
 
@@ -54,7 +74,7 @@ static void leave_share(struct session_states *all, struct session_sub *sub)
     if (--share->member_count != 0) return;
     dun_list_remove(&share->in_changed);
     dun_map_remove(&all->shares, &share->node);
-    all->bytes -= store_heap_cost(sizeof *share);
+    charge_state(all, sub->state, SESSION_SHARE_COST, 0);
     dun_free(share);
 }
 
@@ -105,7 +125,7 @@ struct session_sub *session_sub_add(struct session_states *all, struct session_s
     memmove(s->subs + i + 1, s->subs + i, (s->sub_count++ - i) * sizeof(struct session_sub *));
     s->subs[i] = sub;
     s->sub_bytes += session_sub_bytes(e->filter);
-    all->bytes += sub_cost(sub);
+    charge_state(all, s, 0, session_sub_cost(e->filter));
     return sub;
 }
 
@@ -128,8 +148,12 @@ void session_sub_remove(struct session_states *all, struct session_sub *sub)
     if (sub->share != NULL) leave_share(all, sub);
     backlog_claim_drop(all->backlogs, &sub->claim);
     s->sub_bytes -= session_sub_bytes(session_sub_filter(sub));
-    all->bytes -= sub_cost(sub);
+    charge_state(all, s, session_sub_cost(session_sub_filter(sub)), 0);
     dun_free(sub);
+    /* Nobody is charged for the spare capacity, so it must not stay. */
+    if (s->sub_count >= s->sub_cap / 4) return;
+    s->sub_cap /= 2;
+    s->subs = dun_realloc(s->subs, s->sub_cap * sizeof(struct session_sub *));
 }
 
 /* ---- the heap ---- */
@@ -177,7 +201,7 @@ struct session_state *session_state_create(struct session_states *all, struct se
 {
     struct session_state *s = dun_calloc(1, sizeof *s);
     s->record = r;
-    all->bytes += store_heap_cost(sizeof *s);
+    charge_state(all, s, 0, SESSION_STATE_COST);
     return s;
 }
 
@@ -185,30 +209,36 @@ void session_state_clear(struct session_states *all, struct session_state *s)
 {
     while (s->sub_count != 0)
         session_sub_remove(all, s->subs[s->sub_count - 1]);
-    all->bytes -= (uint64_t)s->unreleased.count * UNRELEASED_COST;
+    uint32_t count = s->unreleased.count;
     dun_u16_set_deinit(&s->unreleased);
+    charge_unreleased(all, s, count);
 }
 
 void session_state_destroy(struct session_states *all, struct session_state *s)
 {
     session_state_clear(all, s);
     session_state_set_due(all, s, 0);
-    all->bytes -= store_heap_cost(sizeof *s);
+    charge_state(all, s, SESSION_STATE_COST, 0);
     dun_free(s->subs);
     dun_free(s);
 }
 
 void session_state_leave_slots(struct session_states *all, const struct session_state *s)
 {
-    for (uint32_t i = 0; i < s->sub_count; i++)
-        if (s->subs[i]->share != NULL) leave_slots(all, s->subs[i]);
+    for (uint32_t i = 0; i < s->sub_count; i++) {
+        if (s->subs[i]->share == NULL) continue;
+        leave_slots(all, s->subs[i]);
+        place_member(s->subs[i]);
+    }
 }
 
 void session_state_set_unreleased(struct session_states *all, struct session_state *s, uint16_t id,
                                   bool is_unreleased)
 {
-    if (is_unreleased && dun_u16_set_add(&s->unreleased, id)) all->bytes += UNRELEASED_COST;
-    if (!is_unreleased && dun_u16_set_remove(&s->unreleased, id)) all->bytes -= UNRELEASED_COST;
+    uint32_t count = s->unreleased.count;
+    if (is_unreleased ? dun_u16_set_add(&s->unreleased, id)
+                      : dun_u16_set_remove(&s->unreleased, id))
+        charge_unreleased(all, s, count);
 }
 
 void session_states_deinit(struct session_states *all)

@@ -1,7 +1,8 @@
 /* store/sessions/state.h: what a session has besides its record, if it outlives its connection or is in a
  * share. Only the files of store/ may include this.
  * (1) Its subscriptions are in the order of their ids.
- * (2) A share has at least one member, and only a member that is connected holds a slot.
+ * (2) A share has at least one member, and only a member that is connected holds a slot. The connected
+ *     members come first in its list, so absent ones cost no work.
  * (3) A session without a connection is in the heap, by the time of its delayed will or its end. */
 #ifndef DUN_STORE_SESSIONS_STATE_H
 #define DUN_STORE_SESSIONS_STATE_H
@@ -10,6 +11,7 @@
 #include "base/u16_set.h"
 #include "store/backlog/claim.h"
 #include "store/sessions/command.h"
+#include "store/sessions/cost.h"
 
 struct session_sub {
     struct session_state *state;
@@ -64,7 +66,7 @@ struct session_states {
     struct backlogs *backlogs; /* of the group */
     struct dun_map shares;
     struct dun_list changed; /* shares whose slots are yet to be lent; empty between operations */
-    uint64_t bytes;
+    uint64_t bytes, unreleased_bytes; /* the latter are a part of the former */
 };
 
 void session_states_deinit(struct session_states *all); /* no state may be left */

@@ -9,6 +9,38 @@ static void raise_to(const struct session_run *run, uint64_t *position, uint64_t
     if (seq > *position) *position = seq;
 }
 
+/* The result of an operation cannot name single filters, so this judges all its new ones together. */
+static bool has_room_to_subscribe(const struct session_run *run, const struct session_record *r)
+{
+    const struct session_state *s = r->state;
+    struct mp_reader in = mp_reader(run->op->publish.data);
+    uint64_t count = s->sub_count, bytes = 0;
+    for (struct session_entry e; session_entry_read(&in, &e);) {
+        if (e.type != SESSION_SUBSCRIBE || session_sub_find(s, e.id) != NULL) continue;
+        count++;
+        bytes += session_sub_cost(e.filter);
+        if (dun_slice_starts(e.filter, SESSION_SHARE_PREFIX) &&
+            session_find_share(run->table, r, e.filter) == NULL)
+            bytes += SESSION_SHARE_COST;
+    }
+    if (s->expiry_s == 0 && count <= SESSION_FEW_SHARES) return true;
+    return session_may_grow(run, session_key_of(r).user,
+                            s->expiry_s != 0 ? STORE_GROWTH_SESSION : STORE_GROWTH_CLEAN_SHARES,
+                            bytes);
+}
+
+/* @share may be NULL. */
+static bool is_share_full(const struct session_run *run, const struct session_share *share)
+{
+    uint32_t connected = 0;
+    if (share == NULL || share->member_count < SESSION_MEMBERS_MAX) return false;
+    /* Release 0.4.0 may apply an operation without a limit too, and counts the absent members. */
+    if (run->fence->limit.bytes_max == 0) return true;
+    DUN_LIST_EACH (sub, &share->members, const struct session_sub, in_share)
+        if (sub->state->record->owner == NULL || ++connected == SESSION_MEMBERS_MAX) break;
+    return connected == SESSION_MEMBERS_MAX;
+}
+
 dun_err session_subscribe(struct session_run *run, struct session_record *r,
                           const struct session_entry *e)
 {
@@ -24,10 +56,10 @@ dun_err session_subscribe(struct session_run *run, struct session_record *r,
         session_claim(t, sub);
         return DUN_OK;
     }
-    if (run->fence->state_full && s->expiry_s != 0) {
-        run->refused = true;
-        return DUN_OK;
-    }
+    if (!run->judged) run->refused = !has_room_to_subscribe(run, r);
+    run->judged = true;
+    if (run->refused) return DUN_OK;
+    if (is_share_full(run, session_find_share(t, r, e->filter))) return DUN_E_FULL;
     struct session_entry placed = *e;
     if (placed.seq > run->head) placed.seq = run->head;
     dun_err err = session_add_sub(t, r, &placed, &sub);
@@ -71,7 +103,7 @@ static uint32_t choose_members(const struct session_share *share,
 {
     uint32_t count = 0;
     DUN_LIST_EACH (sub, &share->members, struct session_sub, in_share) {
-        if (sub->state->record->owner == NULL) continue;
+        if (sub->state->record->owner == NULL) break;
         uint32_t i = count;
         for (; i != 0 && session_member_precedes(sub, out[i - 1]); i--)
             out[i] = out[i - 1];

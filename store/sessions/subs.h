@@ -7,7 +7,7 @@
 
 #include "store/sessions/run.h"
 
-/* Errors: DUN_E_FULL the share has SESSION_MEMBERS_MAX members; DUN_E_MALFORMED. */
+/* Errors: DUN_E_FULL see SESSION_MEMBERS_MAX; DUN_E_MALFORMED. */
 dun_err session_subscribe(struct session_run *run, struct session_record *r,
                           const struct session_entry *e);
 /* Carries out a SAVE or a SAVE_SLOT. */

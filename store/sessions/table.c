@@ -13,15 +13,47 @@ static size_t record_size(struct session_key key)
     return sizeof(struct session_record) + key.root.len + key.user.len + key.client.len;
 }
 
-/* Each record also takes about one bucket in each of two maps. */
+uint64_t session_record_cost(struct session_key key)
+{
+    return session_cost(SESSION_RECORD_BYTES + key.root.len + key.user.len + key.client.len);
+}
+
 static uint64_t record_cost(const struct session_record *r)
 {
-    return store_heap_cost(record_size(session_key_of(r))) + 2 * sizeof(void *);
+    return session_record_cost(session_key_of(r));
 }
 
 static uint64_t will_cost(const struct session_record *r)
 {
-    return r->will == NULL ? 0 : store_heap_cost(sizeof *r->will + r->will->len);
+    return session_will_cost(dun_blob_text(r->will));
+}
+
+static void charge_record(struct session_table *t, const struct session_record *r, uint64_t before,
+                          uint64_t after)
+{
+    t->bytes = t->bytes - before + after;
+    session_user_charge(r->user, before, after);
+}
+
+static uint64_t exempt_cost(const struct session_record *r)
+{
+    const struct session_state *s = r->state;
+    if (r->owner == NULL) return 0;
+    uint64_t bytes = dun_blob_text(r->will).len <= SESSION_SMALL_WILL_MAX ? will_cost(r) : 0;
+    if (s == NULL) return bytes + record_cost(r);
+    if (s->expiry_s != 0) return bytes;
+    for (uint32_t i = 0; i < s->sub_count && i < SESSION_FEW_SHARES; i++)
+        bytes += session_sub_cost(session_sub_filter(s->subs[i])) +
+                 (s->subs[i]->share != NULL ? SESSION_SHARE_COST : 0);
+    return bytes + record_cost(r) + SESSION_STATE_COST;
+}
+
+void session_count_exempt(struct session_table *t, struct session_record *r)
+{
+    if (r == NULL) return;
+    t->exempt_bytes -= r->exempt_bytes;
+    r->exempt_bytes = (uint32_t)exempt_cost(r);
+    t->exempt_bytes += r->exempt_bytes;
 }
 
 /* ---- keys ---- */
@@ -82,7 +114,8 @@ struct session_record *session_add(struct session_table *t, struct session_key k
     memcpy(r->key + key.root.len + key.user.len, key.client.data, key.client.len);
     dun_map_insert(&t->by_key, &r->by_key, hash_key(t, key));
     dun_map_insert(&t->by_conn, &r->by_conn, conn);
-    t->bytes += record_cost(r);
+    r->user = session_user_of(&t->users, key.user);
+    charge_record(t, r, 0, record_cost(r));
     return r;
 }
 
@@ -93,7 +126,7 @@ void session_remove(struct session_table *t, struct session_record *r)
     session_set_will(t, r, dun_slice("", 0));
     dun_map_remove(&t->by_key, &r->by_key);
     dun_map_remove(&t->by_conn, &r->by_conn);
-    t->bytes -= record_cost(r);
+    charge_record(t, r, record_cost(r), 0);
     dun_free(r);
 }
 
@@ -131,6 +164,7 @@ void session_leave_owner(struct session_table *t, struct session_record *r)
         dun_free(r->owner);
     }
     r->owner = NULL;
+    session_count_exempt(t, r);
 }
 
 bool session_will_is_valid(struct dun_slice root, struct dun_slice will)
@@ -145,9 +179,8 @@ bool session_will_is_valid(struct dun_slice root, struct dun_slice will)
 
 void session_set_will(struct session_table *t, struct session_record *r, struct dun_slice will)
 {
-    t->bytes -= will_cost(r);
+    charge_record(t, r, will_cost(r), session_will_cost(will));
     dun_blob_set(&r->will, will);
-    t->bytes += will_cost(r);
 }
 
 /* ---- states ---- */
@@ -179,6 +212,16 @@ static bool is_share_of(const struct dun_map_node *node, const void *wanted)
            dun_slice_eq(a->root, b.root);
 }
 
+struct session_share *session_find_share(const struct session_table *t,
+                                         const struct session_record *r, struct dun_slice filter)
+{
+    if (!dun_slice_starts(filter, SESSION_SHARE_PREFIX)) return NULL;
+    struct session_key key = session_key_of(r);
+    key.client = filter;
+    return DUN_ITEM(dun_map_find(&t->states.shares, hash_key(t, key), is_share_of, &key),
+                    struct session_share, node);
+}
+
 dun_err session_add_sub(struct session_table *t, struct session_record *r,
                         const struct session_entry *e, struct session_sub **out)
 {
@@ -186,10 +229,7 @@ dun_err session_add_sub(struct session_table *t, struct session_record *r,
     key.client = e->filter;
     bool is_shared = dun_slice_starts(e->filter, SESSION_SHARE_PREFIX);
     uint64_t hash = is_shared ? hash_key(t, key) : 0;
-    struct session_share *share =
-        DUN_ITEM(is_shared ? dun_map_find(&t->states.shares, hash, is_share_of, &key) : NULL,
-                 struct session_share, node);
-    if (share != NULL && share->member_count == SESSION_MEMBERS_MAX) return DUN_E_FULL;
+    struct session_share *share = session_find_share(t, r, e->filter);
     *out = session_sub_add(&t->states, session_state_of(t, r), e);
     if (*out == NULL) return DUN_E_MALFORMED;
     if (is_shared) session_share_join(&t->states, share, hash, *out);
@@ -227,6 +267,7 @@ struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_K
 {
     struct session_table *t = dun_calloc(1, sizeof *t);
     memcpy(t->hash_key, hash_key, sizeof t->hash_key);
+    t->users.hash_key = t->hash_key;
     return t;
 }
 
@@ -237,18 +278,20 @@ void session_table_destroy(struct session_table *t)
         session_remove(t, r);
     DUN_ASSERT(t->bytes == 0 && t->owners.count == 0);
     session_states_deinit(&t->states);
+    session_users_deinit(&t->users);
     dun_map_deinit(&t->by_key);
     dun_map_deinit(&t->by_conn);
     dun_map_deinit(&t->owners);
     dun_free(t);
 }
 
-void session_table_check(const struct session_table *t)
+void session_table_check(const struct session_table *t, uint64_t value_bytes)
 {
-    uint64_t bytes = 0, owned = 0;
+    uint64_t bytes = 0, exempt = 0, owned = 0;
     if (t == NULL) return;
     DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
         bytes += record_cost(r) + will_cost(r);
+        exempt += exempt_cost(r);
         owned += r->owner != NULL;
         DUN_ASSERT((r->owner == NULL) == (r->state != NULL && r->state->heap_place != 0));
     }
@@ -259,6 +302,8 @@ void session_table_check(const struct session_table *t)
     }
     for (uint32_t place = 2; place <= t->states.heap_count; place++)
         DUN_ASSERT(t->states.heap[place / 2 - 1]->due_ms <= t->states.heap[place - 1]->due_ms);
+    session_users_check(&t->users);
+    DUN_ASSERT(t->users.bytes == session_table_bytes(t) + value_bytes && t->exempt_bytes == exempt);
     DUN_ASSERT(dun_list_empty(&t->states.changed));
     DUN_ASSERT(bytes == t->bytes && owned == 0 && t->by_key.count == t->by_conn.count);
 }

@@ -8,6 +8,7 @@
 #define DUN_STORE_SESSIONS_TABLE_H
 
 #include "store/sessions/state.h"
+#include "store/sessions/users.h"
 #include "store/store.h"
 
 enum { SESSION_HASH_KEY_BYTES = 16 };
@@ -31,8 +32,10 @@ struct session_record {
     struct dun_list_node in_owner;
     struct session_owner *owner; /* NULL: it has no connection */
     struct session_state *state; /* may be NULL */
-    struct dun_blob *will;       /* NULL: none */
-    uint64_t number;             /* of the connection's last publish or command */
+    struct session_user *user;
+    struct dun_blob *will; /* NULL: none */
+    uint64_t number;       /* of the connection's last publish or command */
+    uint32_t exempt_bytes; /* see session_count_exempt() */
     uint16_t user_len, client_len;
     uint8_t root_len;
     uint8_t key[];
@@ -42,19 +45,27 @@ struct session_table {
     uint8_t hash_key[SESSION_HASH_KEY_BYTES];
     struct dun_map by_key, by_conn, owners;
     struct session_states states;
-    uint64_t bytes;     /* of the records and their wills */
-    uint64_t judged_ms; /* local: the last store_sessions_clean() */
+    struct session_users users;
+    uint64_t bytes;        /* of the records and their wills */
+    uint64_t exempt_bytes; /* of all records */
+    uint64_t judged_ms;    /* local: the last store_sessions_clean() */
 };
 
 struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_KEY_BYTES]);
 void session_table_destroy(struct session_table *t); /* NULL is fine */
-void session_table_check(const struct session_table *t);
+/* @value_bytes: what its users hold in values. */
+void session_table_check(const struct session_table *t, uint64_t value_bytes);
 
 static inline uint64_t session_table_bytes(const struct session_table *t)
 {
     return t == NULL ? 0 : t->bytes + t->states.bytes;
 }
 
+/* Counts again how much of @r is exempt by (5) of store/state_memory.h. Call it once a connected session
+ * has changed. @r may be NULL. */
+void session_count_exempt(struct session_table *t, struct session_record *r);
+
+uint64_t session_record_cost(struct session_key key);
 bool session_key_is_valid(struct session_key key);
 struct session_key session_key_of(const struct session_record *r);
 struct session_record *session_find(const struct session_table *t, struct session_key key);
@@ -75,8 +86,11 @@ void session_set_will(struct session_table *t, struct session_record *r, struct 
 /* Returns the state of @r, which it creates if there is none. */
 struct session_state *session_state_of(struct session_table *t, struct session_record *r);
 void session_schedule(struct session_table *t, struct session_record *r); /* it has no connection */
+/* Returns the share that @r would join with @filter, or NULL if there is none. */
+struct session_share *session_find_share(const struct session_table *t,
+                                         const struct session_record *r, struct dun_slice filter);
 /* Adds the subscription of a SUBSCRIBE entry, and makes it a member if it names a share.
- * Errors: DUN_E_FULL the share has SESSION_MEMBERS_MAX members; DUN_E_MALFORMED. */
+ * Errors: DUN_E_MALFORMED. */
 dun_err session_add_sub(struct session_table *t, struct session_record *r,
                         const struct session_entry *e, struct session_sub **out) DUN_MUST_USE;
 /* Tells the backlogs what @sub, or its share, is owed. Call it after its QoS or a position has changed. */

@@ -141,6 +141,7 @@ static bool read_record(struct mp_reader *in, struct session_table *t)
     }
     if (!session_set_owner(t, r, worker, boot, peer)) return false;
     r->owner->retired = retired;
+    session_count_exempt(t, r);
     return true;
 }
 
@@ -157,6 +158,7 @@ static bool read_state(struct mp_reader *in, struct session_table *t)
     for (uint32_t n = mp_read_array(in, UINT16_MAX); n != 0 && mp_ok(in); n--)
         session_state_set_unreleased(&t->states, s, (uint16_t)mp_read_uint(in), true);
     if (r->owner == NULL) session_schedule(t, r);
+    session_count_exempt(t, r);
     return mp_ok(in);
 }
 
@@ -167,7 +169,9 @@ static bool read_sub(struct mp_reader *in, struct session_table *t)
     struct session_sub *sub;
     if (!session_entry_read(&bytes, &e) || e.type != SESSION_SUBSCRIBE) return false;
     struct session_record *r = session_of_conn(t, e.conn);
-    return r != NULL && session_add_sub(t, r, &e, &sub) == DUN_OK;
+    if (r == NULL || session_add_sub(t, r, &e, &sub) != DUN_OK) return false;
+    session_count_exempt(t, r);
+    return true;
 }
 
 /* Returns NULL for the connection 0, and fails @in if there is no such member. */

@@ -106,6 +106,9 @@ static void encode_step(struct fuzz_in *in, uint8_t mode, struct dun_buf *out)
     f->conn = fuzz_u8(in);
     f->number = fuzz_u8(in);
     f->state_full = (mode & STATE_FULL) != 0;
+    if (f->state_full && f->conn % 2 == 0)
+        f->limit =
+            (struct store_state_limit){.bytes_max = 64 * f->conn, .is_hard = f->conn % 4 == 0};
     f->has_commands = (mode & PUBLISH) == 0;
     uint8_t len = fuzz_u8(in);
     if (f->has_commands) {

@@ -96,6 +96,7 @@ static const struct sim_schedule stories[] = {
     {"wan_failover", sim_wan_failover},
     {"wan_many_channels", sim_wan_many_channels},
     {"wan_firewall", sim_wan_firewall},
+    {"state_users", sim_state_users},
     {"mqtt_sessions", sim_mqtt_sessions},
 };
 

@@ -94,8 +94,8 @@
 - key: store.state_memory
   default_means: a quarter of `store.max_memory`
   meaning: >-
-    How much of `store.max_memory` may be used for [last values](../build/last-values.md#limits), the newest messages
-    that are kept for new subscribers.
+    How much of `store.max_memory` may be used for [last values](../build/last-values.md#limits) and MQTT sessions.
+    A size is a hard limit for all users. With `auto`, users that hold little may go on to 125 % of it.
 - key: store.dir
   default: 'none: memory only'
   meaning: >-

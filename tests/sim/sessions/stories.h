@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+bool sim_state_users(bool trace);
 bool sim_mqtt_sessions(bool trace);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "store/internal_channels.h"
 #include "store/recent.h"
+#include "store/state_memory.h"
 
 static struct store_result keep_with(struct store *s, uint64_t time_ms, const char *channel,
                                      const char *data, struct store_publish_options options)

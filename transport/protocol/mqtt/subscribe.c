@@ -51,7 +51,7 @@ static void refuse_new(struct mqtt_conn *c, struct mqtt_request *r, struct mqtt_
 {
     for (uint32_t i = 0; i < r->count; i++) {
         struct mqtt_sub *ms = r->at[i].sub;
-        if (ms == NULL || !r->at[i].is_new) continue;
+        if (ms == NULL || !r->at[i].is_new || ms->position == NULL) continue;
         mqtt_request_refuse(c, r, i, mqtt_sub_filter(ms), problem);
         mqtt_sub_remove(c, ms);
     }
@@ -68,7 +68,8 @@ void mqtt_request_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
         else if (e == DUN_E_FULL)
             mqtt_conn_refuse(c, dun_slice("", 0),
                              (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
-                                                   "a share may have at most 1,024 members"});
+                                                   "a share may have at most 1,024 members; from "
+                                                   "format level 3, absent ones do not count"});
         else if (e != DUN_OK)
             mqtt_conn_fail(c, e);
     }

@@ -8,6 +8,7 @@
 #include "store/internal_channels.h"
 #include "store/sessions/clean.h"
 #include "store/sessions/command.h"
+#include "store/state_memory.h"
 
 #define SX_ROOT "@t:"
 #define SX_TOPIC SX_ROOT "topic"
@@ -20,6 +21,7 @@ struct sx {
     struct store *store, *twin;
     uint64_t now_ms, boot;
     bool state_full;
+    struct store_state_limit limit;
     struct dun_buf will; /* the last one of sx_will() */
     /* The last operation has had this result, and has published these. A will's data is a number. */
     struct store_result result;
@@ -28,7 +30,7 @@ struct sx {
     uint32_t notice_count, will_count;
 };
 
-static inline struct store *sx_store(uint8_t hash_key)
+static inline struct store *sx_store(uint8_t hash_key, uint64_t max_memory)
 {
     static const struct store_namespace spaces[] = {
         {.name = "", .history_size = 4, .history_ttl_ms = 60000},
@@ -36,7 +38,7 @@ static inline struct store *sx_store(uint8_t hash_key)
     struct store_config c = {.group_count = 1,
                              .namespaces = spaces,
                              .namespace_count = DUN_COUNT(spaces),
-                             .max_memory = FX_BIG,
+                             .max_memory = max_memory,
                              .hash_key = {hash_key}};
     struct store *s = fx_create(&c);
     (void)fx_epoch(s, 0, 5);
@@ -46,8 +48,8 @@ static inline struct store *sx_store(uint8_t hash_key)
 static inline int sx_setup(void **state)
 {
     struct sx *x = dun_calloc(1, sizeof *x);
-    x->store = sx_store(1);
-    x->twin = sx_store(2);
+    x->store = sx_store(1, FX_BIG);
+    x->twin = sx_store(2, FX_BIG);
     x->now_ms = 1000000;
     x->boot = SX_BOOT;
     *state = x;
@@ -125,7 +127,8 @@ static inline dun_err sx_send_bytes(struct sx *x, uint64_t conn, uint64_t number
                                                     .number = number,
                                                     .boot = x->boot,
                                                     .has_commands = true,
-                                                    .state_full = x->state_full};
+                                                    .state_full = x->state_full,
+                                                    .limit = x->limit};
     return sx_apply(x, &op);
 }
 
@@ -148,8 +151,11 @@ static inline dun_err sx_publish(struct sx *x, uint64_t conn, uint64_t number, u
 {
     struct store_op op = {.type = STORE_OP_PUBLISH};
     fx_publish_op(&op, SX_TOPIC, "1");
-    op.publish.options.fence = (struct store_fence){
-        .conn = conn, .number = number, .packet_id = packet_id, .state_full = x->state_full};
+    op.publish.options.fence = (struct store_fence){.conn = conn,
+                                                    .number = number,
+                                                    .packet_id = packet_id,
+                                                    .state_full = x->state_full,
+                                                    .limit = x->limit};
     return sx_apply(x, &op);
 }
 

@@ -191,6 +191,24 @@ static void a_full_share_lends_each_slot_to_another_member(void **state)
         assert_int_equal(x->notices[i].conn, i + 2);
 }
 
+static void absent_members_do_not_fill_a_share(void **state)
+{
+    struct sx *x = *state;
+    uint64_t conn = 0;
+    while (conn < SESSION_MEMBERS_MAX) {
+        assert_int_equal(join(x, ++conn, 60), DUN_OK);
+        sx_do(x, SX_ENTRY(DETACH, .conn = conn));
+    }
+    assert_int_equal(join(x, ++conn, 0), DUN_E_FULL); /* as release 0.4.0 decides */
+    x->limit.bytes_max = STORE_STATE_MAX;
+    assert_int_equal(join(x, ++conn, 0), DUN_OK);
+    assert_int_equal(sx_count(x, SESSION_LENT), SESSION_SLOTS);
+    sx_copy(x);
+    for (uint32_t count = 1; count <= SESSION_MEMBERS_MAX; count++)
+        assert_int_equal(join(x, ++conn, 0), count < SESSION_MEMBERS_MAX ? DUN_OK : DUN_E_FULL);
+    assert_true(sx_attach(x, ++conn, "1", 60));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +221,7 @@ int main(void)
         SX_TEST(a_share_lasts_as_long_as_a_members_session),
         SX_TEST(a_share_belongs_to_one_user),
         SX_TEST(a_full_share_lends_each_slot_to_another_member),
+        SX_TEST(absent_members_do_not_fill_a_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
