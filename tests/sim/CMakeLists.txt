@@ -109,7 +109,9 @@ sim_test(swim_usage sh -c "${crowd} --peers 2 && exit 1 || test $? -eq 64 && ${c
 file(READ ${CMAKE_SOURCE_DIR}/store/rules.h store_rules)
 file(READ ${CMAKE_SOURCE_DIR}/cluster/rules.h cluster_rules)
 file(READ ${CMAKE_SOURCE_DIR}/store/sessions/rules.h session_rules)
-string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${store_rules}${cluster_rules}${session_rules}")
+file(READ ${CMAKE_SOURCE_DIR}/store/backlog/rules.h backlog_rules)
+string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries
+       "${store_rules}${cluster_rules}${session_rules}${backlog_rules}")
 file(READ mutations.txt first_seeds)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS mutations.txt)
 foreach(entry ${mutation_entries})

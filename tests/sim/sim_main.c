@@ -3,6 +3,7 @@
 #include "sim_report.h"
 
 #include "cluster/rules.h"
+#include "store/backlog/rules.h"
 #include "store/journal/journal_rules.h"
 #include "store/sessions/rules.h"
 
@@ -27,7 +28,7 @@ static const struct {
 } mutations[] = {{"none", "no fault", 0},
 #define X(constant, name, text) {#name, text, MUTATION_##constant},
                  STORE_MUTATION_MAP(X) CLUSTER_MUTATION_MAP(X) JOURNAL_MUTATION_MAP(X)
-                     SESSION_MUTATION_MAP(X)
+                     SESSION_MUTATION_MAP(X) BACKLOG_MUTATION_MAP(X)
 #undef X
 };
 

@@ -97,6 +97,8 @@ static const struct sim_schedule stories[] = {
     {"wan_many_channels", sim_wan_many_channels},
     {"wan_firewall", sim_wan_firewall},
     {"state_users", sim_state_users},
+    {"owed_survives", sim_owed_survives},
+    {"owed_in_full_store", sim_owed_in_full_store},
     {"mqtt_sessions", sim_mqtt_sessions},
 };
 

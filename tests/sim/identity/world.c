@@ -81,6 +81,7 @@ static void open_files(struct host *h, struct node_config *c, bool discard)
                                 .restored = h->restored,
                                 .from_backup = h->from_backup,
                                 .discard = discard,
+                                .segment_bytes = h->file.segment_bytes,
                                 .wall_ms = wall_ms(h)};
     dun_err e = journal_open(&h->journal, &jc, &reader, &report);
     DUN_ASSERT(e == DUN_OK);

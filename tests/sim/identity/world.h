@@ -22,7 +22,8 @@ struct host_file {
     uint64_t replace_after_ms;                /* 0: two seconds */
     const struct store_namespace *namespaces; /* NULL: one that keeps all for WORLD_TTL_MS */
     uint32_t namespace_count;
-    uint64_t max_memory; /* 0: plenty */
+    uint64_t max_memory;    /* 0: plenty */
+    uint64_t segment_bytes; /* of its log; 0: too large for any compaction */
 };
 
 struct host {

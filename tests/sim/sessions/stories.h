@@ -5,6 +5,8 @@
 #include <stdbool.h>
 
 bool sim_state_users(bool trace);
+bool sim_owed_survives(bool trace);
+bool sim_owed_in_full_store(bool trace);
 bool sim_mqtt_sessions(bool trace);
 
 #endif

@@ -53,6 +53,28 @@ static uint64_t kept(const struct store *s, const char *channel)
     return p.seq + 1 - p.first_seq;
 }
 
+static void last_values_do_not_count_against_the_history_of_their_namespace(void **state)
+{
+    struct store *s = create(BUDGET);
+    struct store_op op = {.type = STORE_OP_PUBLISH};
+    char name[32];
+    (void)state;
+    for (uint32_t i = 0; fx_stats(s).state_bytes < BUDGET / 5; i++) {
+        snprintf(name, sizeof name, "@tree:state/%u", i);
+        fx_publish_op(&op, name, "1");
+        op.publish.options.keep = true;
+        (void)fx_apply(s, group_of(name), now_ms++, &op);
+    }
+    for (uint32_t round = 0; round < 10; round++) {
+        fill(s, "@tree:command/", 1, 1, 100);
+        fill(s, "", 1, 100, 1000);
+        fill(s, "flood:", 1, 100, 1000);
+        fill(s, "chat:", 1, 100, 1000);
+        assert_int_not_equal(kept(s, "@tree:command/0"), 0);
+    }
+    store_destroy(s);
+}
+
 static void namespaces_that_flood_share_what_a_quiet_one_leaves(void **state)
 {
     struct store *s = create(BUDGET);
@@ -225,6 +247,7 @@ static void a_message_costs_little_beside_its_payload(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(last_values_do_not_count_against_the_history_of_their_namespace),
         cmocka_unit_test(namespaces_that_flood_share_what_a_quiet_one_leaves),
         cmocka_unit_test(what_no_setting_keeps_evicts_nothing),
         cmocka_unit_test(telemetry_does_not_evict_a_quiet_channel_beside_it),

@@ -1,0 +1,209 @@
+/* tests/unit/store/backlog/test_backlog.c: what ends an owed message, what does not, and who pays for it. */
+#include "tests/unit/store/backlog/fixture.h"
+
+enum { MEMORY = 1 << 20, FITTING = MEMORY / (BX_PAYLOAD + 150) };
+
+static struct bx x;
+
+static void start(struct store_namespace tree, uint64_t max_memory, const char *filter)
+{
+    x = (struct bx){.store = bx_store(tree, max_memory)};
+    bx_attach(&x);
+    bx_subscribe(&x, 1, filter, 1, 1);
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    store_check(x.store, 0);
+    store_destroy(x.store);
+    return 0;
+}
+
+static void expect(const char *pattern, uint32_t count, bool has_gap)
+{
+    struct owed_read read;
+    owed_read(x.store, 0, pattern, 1, true, &read);
+    assert_int_equal(read.count, count);
+    assert_int_equal(read.gap_to != 0, has_gap);
+}
+
+static uint64_t lost(enum store_loss_cause cause)
+{
+    return bx_report(x.store).losses.count[cause];
+}
+
+static struct store_namespace_usage usage_of(uint32_t ns)
+{
+    struct store_usage usage;
+    store_usage(x.store, &usage);
+    return usage.at[ns];
+}
+
+static void messages_wait_for_the_last_subscriber_and_then_leave_nothing(void **state)
+{
+    (void)state;
+    start(bx_tree(4), FX_BIG, "a/+");
+    bx_subscribe(&x, 2, "a/+", 1, 1);
+    bx_publish(&x, "@t:a/b", 1000, true);
+    bx_drop(&x, "@t:a/b");
+    bx_save(&x, 1, bx_head(&x));
+    expect("@t:a/+", 1000, false);
+    struct store_backlogs report = bx_report(x.store);
+    assert_string_equal(report.largest[0].filter, "@t:a/+");
+    assert_true(report.count == 1 && report.messages == 1000 && report.largest[0].subscribers == 2);
+    bx_subscribe(&x, 2, "a/+", 0, 1);
+    bx_wait(&x, 1000);
+    assert_int_equal(bx_report(x.store).bytes, 0);
+    assert_true(usage_of(1).bytes < BX_PAYLOAD);
+}
+
+static void a_share_is_owed_all_after_its_slowest_slot(void **state)
+{
+    (void)state;
+    start(bx_tree(4), FX_BIG, "$share/g/jobs");
+    bx_publish(&x, "@t:jobs", 50, true);
+    for (uint64_t slot = 0; slot < SESSION_SLOTS; slot++) {
+        bx_wait(&x, BX_AGED_MS);
+        expect("@t:jobs", 50, false);
+        bx_command(&x, (struct session_entry){.type = SESSION_SAVE_SLOT,
+                                              .id = 1,
+                                              .slot = slot,
+                                              .lease = 1,
+                                              .seq = bx_head(&x) - 7});
+    }
+    assert_int_equal(bx_report(x.store).messages, 7);
+    bx_command(&x, (struct session_entry){.type = SESSION_UNSUBSCRIBE, .id = 1});
+    assert_int_equal(bx_report(x.store).messages, 0);
+}
+
+static void a_written_history_size_also_limits_what_has_left_the_history(void **state)
+{
+    struct store_namespace tree = bx_tree(4);
+    (void)state;
+    tree.size_limits_sessions = true;
+    start(tree, FX_BIG, "a");
+    bx_publish(&x, "@t:a", 10, true);
+    bx_wait(&x, BX_AGED_MS);
+    expect("@t:a", 4, true);
+    bx_drop(&x, "@t:a");
+    bx_publish(&x, "@t:a", 3, true);
+    expect("@t:a", 4, true);
+    assert_int_equal(lost(STORE_LOSS_SIZE), 9);
+}
+
+static void history_remove_ends_them_without_an_alarm(void **state)
+{
+    (void)state;
+    start(bx_tree(4), FX_BIG, "#");
+    bx_publish(&x, "@t:kept", 10, true);
+    bx_publish(&x, "@t:dropped", 10, true);
+    bx_publish(&x, "@t:busy", 10, true);
+    bx_wait(&x, BX_AGED_MS);
+    bx_drop(&x, "@t:dropped");
+    bx_remove_history(&x, "@t:dropped");
+    bx_remove_history(&x, "@t:busy");
+    expect("@t:#", 10, true);
+    assert_int_equal(bx_report(x.store).losses.last_filter[0], '\0');
+}
+
+static void they_expire_once_the_peer_knows_that_they_were_not_delivered(void **state)
+{
+    (void)state;
+    start(bx_tree(4), FX_BIG, "a");
+    bx_publish(&x, "@t:a", 10, true);
+    store_set_current(x.store, false);
+    store_trim(x.store, 0, x.now_ms + BX_TTL_MS);
+    bx_save(&x, 1, bx_head(&x) - 3);
+    store_set_current(x.store, true);
+    bx_wait(&x, BX_TTL_MS);
+    expect("@t:a", 0, true);
+    assert_int_equal(lost(STORE_LOSS_TTL), 3);
+}
+
+static void the_largest_backlog_pays_for_the_limit_of_its_namespace(void **state)
+{
+    struct store_namespace tree = bx_tree(100);
+    (void)state;
+    tree.max_memory = MEMORY;
+    start(tree, FX_BIG, "#");
+    bx_subscribe(&x, 2, "cmd", 1, 1);
+    bx_publish(&x, "@t:cmd", 200, true);
+    bx_wait(&x, BX_AGED_MS);
+    bx_publish(&x, "@t:flood", 3 * FITTING, true);
+    expect("@t:cmd", 200, false);
+    assert_in_range(usage_of(1).bytes, MEMORY - MEMORY / 10, MEMORY);
+    assert_true(lost(STORE_LOSS_MEMORY) > FITTING);
+}
+
+static void what_is_beyond_history_size_takes_only_free_memory(void **state)
+{
+    (void)state;
+    start(bx_tree(4), MEMORY, "#");
+    bx_subscribe(&x, 2, "jobs", 1, 1);
+    bx_publish(&x, "@t:jobs", 40, true);
+    for (uint32_t i = 0; i < FITTING / 10; i++) {
+        bx_wait(&x, BX_AGED_MS);
+        bx_publish(&x, "@t:flood", 20, true);
+        bx_publish(&x, "chat", 8, true);
+    }
+    assert_int_equal(usage_of(0).evicted, 0);
+    assert_true(lost(STORE_LOSS_MEMORY) > FITTING);
+    expect("@t:jobs", 40, false);
+}
+
+static void a_stream_without_backlogs_leaves_the_history_to_tell_of_losses(void **state)
+{
+    (void)state;
+    start(bx_tree(4), FX_BIG, "busy");
+    bx_subscribe(&x, 2, "quiet", 1, 1);
+    bx_publish(&x, "@t:quiet", 3, true);
+    bx_publish(&x, "@t:busy", 10, true);
+    bx_wait(&x, BX_AGED_MS);
+    store_allow_owed_records(x.store, false);
+    struct dun_buf snapshot = fx_snapshot(x.store, 0);
+    assert_int_equal(fx_restore(x.store, 0, dun_buf_view(&snapshot)), DUN_OK);
+    dun_buf_deinit(&snapshot);
+    expect("@t:quiet", 3, false);
+    bx_publish(&x, "@t:busy", 10, true);
+    bx_wait(&x, BX_AGED_MS);
+    expect("@t:busy", 14, true);
+}
+
+static void a_stream_tells_of_more_losses_than_fit_into_a_chunk(void **state)
+{
+    enum { FILTERS = 600 };
+    char name[DUN_CHANNEL_MAX];
+    (void)state;
+    start(bx_tree(4), FX_BIG, "a");
+    for (uint32_t i = 0; i < FILTERS; i++) {
+        snprintf(name, sizeof name, "@t:%0240u", i);
+        bx_subscribe(&x, i + 2, name + 3, 1, 1);
+        bx_publish(&x, name, 1, true);
+    }
+    bx_wait(&x, BX_TTL_MS);
+    struct dun_buf snapshot = fx_snapshot(x.store, 0);
+    assert_int_equal(fx_restore(x.store, 0, dun_buf_view(&snapshot)), DUN_OK);
+    dun_buf_deinit(&snapshot);
+    for (uint32_t i = 0; i < FILTERS; i++) {
+        snprintf(name, sizeof name, "@t:%0240u", i);
+        expect(name, 0, true);
+    }
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_teardown(name, stop)
+    const struct CMUnitTest tests[] = {
+        TEST(messages_wait_for_the_last_subscriber_and_then_leave_nothing),
+        TEST(a_share_is_owed_all_after_its_slowest_slot),
+        TEST(a_written_history_size_also_limits_what_has_left_the_history),
+        TEST(history_remove_ends_them_without_an_alarm),
+        TEST(they_expire_once_the_peer_knows_that_they_were_not_delivered),
+        TEST(the_largest_backlog_pays_for_the_limit_of_its_namespace),
+        TEST(what_is_beyond_history_size_takes_only_free_memory),
+        TEST(a_stream_without_backlogs_leaves_the_history_to_tell_of_losses),
+        TEST(a_stream_tells_of_more_losses_than_fit_into_a_chunk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
