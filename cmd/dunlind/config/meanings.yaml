@@ -426,7 +426,9 @@
   ### History and recovery
 - option: history_size, history_ttl
   default_means: no history
-  meaning: How many messages each channel keeps, and for how long. Set both.
+  meaning: >-
+    How many messages each channel keeps, and for how long. Set both. A tree has defaults, and there a `history_size`
+    that you write also limits what waits for MQTT's persistent sessions and shares.
 - option: history_meta_ttl
   default_means: 30 days, or 1 hour if `allow_publish_for_client` or `allow_publish_for_subscriber` is set
   meaning: >-
