@@ -176,6 +176,7 @@ static uint64_t next_tick_ms(const struct node *n)
 static void note_readiness(struct node *n, bool ready)
 {
     bool is_first = ready && !n->local.was_ready && role_replicates(&n->role);
+    store_set_current(n->local.config.store, ready);
     for (uint32_t g = 0; is_first && g < n->groups.count; g++)
         store_trim(n->local.config.store, g, vsr_clock(n->groups.at[g]));
     service_tick(&n->service, ready);

@@ -87,6 +87,7 @@ struct store {
     bool adds_namespaces;               /* see store_config */
     bool new_formats;                   /* see store_allow_new_formats() */
     bool copies_owed;                   /* see store_allow_owed_records() */
+    bool is_current;                    /* see store_set_current() */
     uint64_t shrinks;                   /* times that one was added, or its history shortened */
     uint64_t max_memory, state_memory;
     bool state_is_hard, state_users;              /* see state_memory.h */

@@ -158,6 +158,11 @@ void store_allow_owed_records(struct store *s, bool allowed)
     s->copies_owed = allowed;
 }
 
+void store_set_current(struct store *s, bool is_current)
+{
+    s->is_current = is_current;
+}
+
 /* The message of @op, without a position. It lives until the next operation. */
 static struct store_msg *create_message(struct store *s, const struct store_group *g,
                                         const struct store_op *op, struct dun_blob *body)

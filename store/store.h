@@ -73,6 +73,9 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
 void store_allow_new_formats(struct store *s, bool allowed);
 /* May streams and refills have the messages that only backlogs keep (backlog/copy.h)? At first they may not. */
 void store_allow_owed_records(struct store *s, bool allowed);
+/* Has this peer applied about all that is committed? Until then, which is also at first, owed messages age
+ * only with the operations, because the next one may say that they were delivered in time. */
+void store_set_current(struct store *s, bool is_current);
 
 /* The seq in the result of a publish with skip_history. 0 would mean that it was refused. */
 #define STORE_SEQ_SKIPPED UINT64_MAX

@@ -212,7 +212,7 @@ static void write_record(struct store_stream_out *o, const struct store_stream_l
     }
     if (o->owes_lacks) {
         o->owes_lacks = false;
-        backlogs_write_lacks(o->walk.group->backlogs, lack_record, o);
+        backlogs_write_lacks(&o->walk, lack_record, o);
         return;
     }
     mp_write_array(record(o, STORE_RECORD_END), 0);

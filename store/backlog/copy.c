@@ -47,7 +47,18 @@ static void write_lack(struct dun_buf *out, const struct backlog *b)
 {
     mp_write_array(out, LACK_ELEMENTS);
     mp_write_bytes(out, backlog_name(b));
-    mp_write_uint(out, b->lost > backlog_low(b) ? b->lost : backlog_low(b));
+    mp_write_uint(out, b->lost);
+}
+
+void backlogs_write_lacks(const struct store_walk *walk, struct dun_buf *(*next)(void *ctx),
+                          void *ctx)
+{
+    const struct backlogs *all = walk->group->backlogs;
+    /* A refill may have closed a gap at offsets that the walk had passed. */
+    if (all == NULL || walk->refills != walk->group->refills) return;
+    DUN_MAP_EACH (b, &all->filters, const struct backlog, node)
+        if (b->lost > backlog_low(b)) write_lack(next(ctx), b);
+    mp_write_array(next(ctx), 0);
 }
 
 /* Reads the elements of a LACK. Returns NULL if this peer has no such backlog. */
@@ -63,14 +74,6 @@ static struct backlog *read_lack(const struct backlogs *all, struct mp_reader *i
 void backlogs_set_loading(struct backlogs *all, bool is_loading)
 {
     if (all != NULL) all->is_loading = is_loading;
-}
-
-void backlogs_write_lacks(const struct backlogs *all, struct dun_buf *(*next)(void *ctx), void *ctx)
-{
-    if (all == NULL) return;
-    DUN_MAP_EACH (b, &all->filters, const struct backlog, node)
-        if (b->lost > backlog_low(b)) write_lack(next(ctx), b);
-    mp_write_array(next(ctx), 0);
 }
 
 bool backlogs_read_lack(struct backlogs *all, struct mp_reader *in)
@@ -97,24 +100,28 @@ uint32_t backlogs_begin_refill(struct backlogs *all)
     return all != NULL ? ++all->refills : 0;
 }
 
-void backlogs_write_refilled(struct backlogs *all, const struct store_msg *m, struct dun_buf *page,
-                             size_t len_max)
+/* The donor has sent all of @b after @seq. Only the first such word in a refill counts. */
+static void trust_donor(const struct backlogs *all, struct backlog *b, uint64_t seq,
+                        uint32_t refill, const bool wanted[STORE_NAMESPACES_MAX])
 {
-    if (all == NULL || !pattern_in_tree(store_msg_origin(m))) return;
-    for (uint32_t i = backlog_match(all, store_msg_origin(m)); i-- > 0 && page->len < len_max;) {
-        const struct backlog *b = all->matches[i];
-        if (b->queue != NULL && backlog_oldest(b->queue) == m) write_lack(page, b);
-    }
+    if (b->lost == 0 || b->lost_in >= refill) return;
+    const struct store_namespace *ns = store_ns(all->store, backlog_name(b));
+    if (ns != NULL && wanted[ns - all->store->namespaces] && seq < b->lost) b->lost = seq;
+    b->lost_in = refill;
 }
 
-bool backlogs_read_refilled(struct backlogs *all, struct mp_reader *in, uint32_t refill)
+bool backlogs_read_refilled(struct backlogs *all, struct mp_reader *in, uint32_t refill,
+                            const bool wanted[STORE_NAMESPACES_MAX])
 {
     struct mp_reader rest = *in;
-    uint64_t seq;
-    if (mp_read_array(&rest, LACK_ELEMENTS) != LACK_ELEMENTS) return false;
-    struct backlog *b = read_lack(all, &rest, &seq);
-    if (!mp_ok(&rest)) return false;
-    if (b != NULL && b->lost_in < refill && seq < b->lost) b->lost = seq;
+    uint32_t count = mp_read_array(&rest, LACK_ELEMENTS);
+    uint64_t seq = 0;
+    struct backlog *named = count == LACK_ELEMENTS ? read_lack(all, &rest, &seq) : NULL;
+    if (!mp_ok(&rest) || (count != 0 && count != LACK_ELEMENTS)) return false;
     *in = rest;
+    if (named != NULL) trust_donor(all, named, seq, refill, wanted);
+    if (count != 0 || all == NULL) return true;
+    DUN_MAP_EACH (b, &all->filters, struct backlog, node)
+        trust_donor(all, b, 0, refill, wanted);
     return true;
 }

@@ -153,7 +153,7 @@ static void set_standing(struct backlogs *all, uint8_t ns, struct msg_entry *e,
 
 /* ---- losses ---- */
 
-/* @why is STORE_LOSS_CAUSES if the application has asked for it, which is no cause for an alarm. */
+/* @why is STORE_LOSS_CAUSES if the loss is no cause for an alarm, as after history_remove. */
 static void lose(struct backlogs *all, struct backlog_queue *q, uint64_t seq,
                  enum store_loss_cause why)
 {
@@ -178,13 +178,20 @@ static void lose_everywhere(struct backlogs *all, const struct store_msg *m,
         if (backlog_has(all->matches[i], seq)) lose(all, all->matches[i]->queue, seq, why);
 }
 
+/* A peer that is behind has yet to learn whether the last messages that it knows were delivered. */
+static void lose_to_size(struct backlogs *all, const struct store_msg *m)
+{
+    bool is_sure = all->store->is_current || !store_is_young(m->time_ms, all->group->clock_ms);
+    lose_everywhere(all, m, is_sure ? STORE_LOSS_SIZE : STORE_LOSS_CAUSES);
+}
+
 void backlog_fit_topic(struct backlogs *all, uint8_t ns, uint64_t hash, uint32_t in_history)
 {
     const struct backlog_topic *t;
     for (uint32_t n = 0; n < FIT_MAX && (t = topic_of(all, hash)) != NULL; n++) {
         const struct store_namespace *options = &all->store->namespaces[ns];
         if (rules_size_limits_backlog(options->size_limits_sessions) && !dun_list_empty(&t->beyond))
-            lose_everywhere(all, first_of(&t->beyond), STORE_LOSS_SIZE);
+            lose_to_size(all, first_of(&t->beyond));
         else if (t->alone_count != 0 && t->alone_count + in_history > options->history_size)
             set_standing(all, ns, msg_set_find(&all->trees[ns].msgs, first_of(&t->alone)->seq),
                          BACKLOG_BEYOND);

@@ -16,7 +16,7 @@ struct store_refill {
     uint32_t group;
     uint64_t epoch_floor;
     uint32_t number; /* from backlogs_begin_refill() */
-    bool copies_owed;
+    bool copies_owed, wanted[STORE_NAMESPACES_MAX];
     struct store_walk
         walk; /* the receiver's is at the newest message that is older than those read */
 };
@@ -64,6 +64,7 @@ struct store_refill *store_refill_create(struct store *s, uint32_t group,
     store_walk_begin(&r->walk, &s->groups[group], s->namespace_count,
                      r->copies_owed && rules_refill_has_owed());
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
+        r->wanted[ns] = wanted[ns];
         if (wanted[ns]) continue;
         r->walk.next[ns] = NULL;
         r->walk.owed_below[ns] = 0;
@@ -82,16 +83,23 @@ bool store_refill_is_valid(const struct store_refill *r)
     return r->walk.group != NULL && r->walk.group->epoch_floor == r->epoch_floor;
 }
 
+static struct dun_buf *same_page(void *page)
+{
+    return page;
+}
+
 bool store_refill_write(struct store_refill *r, struct dun_buf *page)
 {
     size_t end = page->len + DUN_SNAPSHOT_CHUNK;
     mp_write_uint(page, r->walk.group->op);
     for (const struct store_msg *m; (m = store_walk_next(&r->walk)) != NULL;) {
         store_write_message(page, m, false);
-        if (r->copies_owed)
-            backlogs_write_refilled(r->walk.group->backlogs, m, page, end + DUN_OP_MAX / 2);
         if (page->len >= end) return true;
     }
+    size_t len = page->len;
+    if (r->copies_owed) backlogs_write_lacks(&r->walk, same_page, page);
+    /* Without these records, the receiver at worst tells of a gap that it has filled. */
+    if (page->len > end + DUN_OP_MAX / 2) page->len = len;
     return false;
 }
 
@@ -137,7 +145,7 @@ dun_err store_refill_read(struct store_refill *r, struct dun_slice page, uint64_
     struct store_use before = store_group_enter(r->store, r->group);
     while (e == DUN_OK && !mp_at_end(&in)) {
         struct store_old_msg m;
-        if (backlogs_read_refilled(r->walk.group->backlogs, &in, r->number)) continue;
+        if (backlogs_read_refilled(r->walk.group->backlogs, &in, r->number, r->wanted)) continue;
         e = store_read_message(&in, &m);
         taken += e == DUN_OK && take_message(r, &m, donor_op);
     }

@@ -6,7 +6,7 @@
  * (2) No history comes back that an operation has removed. The donor has applied what the receiver had at
  *     the start, and each page says how far the donor was.
  * A page is the donor's last operation, then MESSAGE records (stream.h), newest first in each namespace.
- * Between them are the LACK records of backlog/copy.h. */
+ * The last page ends with the LACK records of backlog/copy.h. */
 #ifndef DUN_STORE_RETENTION_REFILL_H
 #define DUN_STORE_RETENTION_REFILL_H
 

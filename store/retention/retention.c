@@ -13,7 +13,7 @@ void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t name
                       bool with_owed)
 {
     DUN_ASSERT(namespace_count <= DUN_COUNT(w->next));
-    *w = (struct store_walk){.group = g};
+    *w = (struct store_walk){.group = g, .refills = g->refills};
     for (uint32_t ns = 0; ns < namespace_count; ns++) {
         w->next[ns] = DUN_ITEM(dun_list_last(&g->shares[ns].msgs), struct store_msg, fifo);
         w->owed_below[ns] = with_owed ? tree_head(g) + 1 : 0;

@@ -45,7 +45,8 @@ struct store_walk {
     struct store_msg *next[STORE_NAMESPACES_MAX];
     /* It includes the messages that only backlogs keep, below these offsets. 0: none. */
     uint64_t owed_below[STORE_NAMESPACES_MAX];
-    uint32_t ns; /* those below it are done */
+    uint64_t refills; /* of the group at the start */
+    uint32_t ns;      /* those below it are done */
 };
 void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count,
                       bool with_owed);

@@ -25,8 +25,8 @@ static void expire_tombstones(struct store *s, uint64_t now_ms)
 static bool owed_has_expired(const struct store *s, const struct store_group *g, uint32_t ns)
 {
     const struct msg_entry *e = msg_set_after(backlogs_messages(g->backlogs, ns), 0);
-    return e != NULL &&
-           store_is_expired(e->msg->time_ms, s->namespaces[ns].history_ttl_ms, g->trimmed_ms);
+    return e != NULL && store_is_expired(e->msg->time_ms, s->namespaces[ns].history_ttl_ms,
+                                         s->is_current ? g->trimmed_ms : g->clock_ms);
 }
 
 /* Takes the next step of the pass that fits the channels to changed namespaces. A channel that is

@@ -157,21 +157,28 @@ bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
     return false;
 }
 
+static bool has_backlog(const struct mqtt_sub *ms)
+{
+    return ms->position != NULL && (ms->options & MQTT_OPTION_QOS) != 0;
+}
+
+bool mqtt_has_backlog(const struct sub *cursor)
+{
+    return has_backlog(mqtt_sub_of(cursor));
+}
+
 void mqtt_report_gap(const struct mqtt_conn *c, struct mqtt_sub *ms, enum hub_gap reason)
 {
     const char *why = reason == HUB_GAP_EPOCH_CHANGED
                           ? "the cluster has begun a new epoch, so messages may be lost"
                           : "messages left the history before this subscriber got them; "
                             "raise history_size, history_ttl or store.max_memory";
+    if (reason != HUB_GAP_EPOCH_CHANGED && has_backlog(ms))
+        why = "messages were dropped before this session got them; raise store.max_memory or "
+              "history_ttl, or remove history_size";
     ms->gap = (uint8_t)reason;
     counter_add(&c->session->hub->counters, COUNTER_LOST + reason, 1);
     mqtt_log(c, "mqtt_gap", mqtt_sub_filter(ms), (struct mqtt_problem){.why = why});
-}
-
-bool mqtt_has_backlog(const struct sub *cursor)
-{
-    const struct mqtt_sub *ms = mqtt_sub_of(cursor);
-    return ms->position != NULL && (ms->options & MQTT_OPTION_QOS) != 0;
 }
 
 void mqtt_passed(struct sub *cursor, const struct sub_gap *gap)
