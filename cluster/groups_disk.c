@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 
+#include "store/backlog/report.h"
 #include <stdio.h>
 
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
@@ -60,7 +61,16 @@ static void describe_cluster_to_journal(struct groups *groups)
 {
     journal_set_cluster(groups->shared.journal, groups->shared.cluster);
     bool is_awaited = groups->recorded_level != FORMAT_LEVEL_NONE;
+    uint32_t before = journal_next_format(groups->shared.journal);
     journal_allow_format(groups->shared.journal, allowed_format(groups), is_awaited);
+    if (!format_is_allowed(FORMAT_BACKLOGS, groups_level(groups))) return;
+    store_allow_owed_records(groups->shared.store,
+                             true); /* a snapshot may precede the first tick */
+    if (journal_next_format(groups->shared.journal) == before) return;
+    /* The snapshots of the earlier level lack the owed messages that have left the history. */
+    struct store_backlogs owed;
+    store_backlogs(groups->shared.store, &owed);
+    if (owed.messages != 0) journal_compact_soon(groups->shared.journal);
 }
 
 static uint64_t batch_age_ms(const struct groups *groups)

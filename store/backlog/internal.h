@@ -111,7 +111,7 @@ uint32_t backlog_match(struct backlogs *all, struct dun_slice channel);
 
 /* ---- queue.c ---- */
 
-/* Adds @m, or the copy of it that another backlog has, unless @b has it already. */
+/* Adds @m, unless @b has it already. */
 void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct store_msg *m);
 /* Applies history_size to the messages that have left the history of a channel, which still has @in_history. */
 void backlog_fit_topic(struct backlogs *all, uint8_t ns, uint64_t hash, uint32_t in_history);

@@ -90,14 +90,15 @@ static void rank(struct backlogs *all, struct backlog_queue *q)
 void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct store_msg *m)
 {
     struct backlog_tree *tree = &all->trees[ns];
-    if (backlog_has(b, m->seq)) return;
+    struct msg_entry *e = msg_set_find(&tree->msgs, m->seq);
+    /* Only a faulty peer sends two messages with one offset. */
+    if (e != NULL && (e->msg != m || backlog_has(b, m->seq))) return;
     if (b->queue == NULL) {
         b->queue = dun_malloc(sizeof *b->queue);
         *b->queue = (struct backlog_queue){.backlog = b, .ns = ns};
         charge(all, ns, BACKLOG_QUEUE_COST);
     }
     uint64_t before = tree->msgs.bytes + b->queue->msgs.bytes;
-    struct msg_entry *e = msg_set_find(&tree->msgs, m->seq);
     if (e == NULL) {
         e = msg_set_add(&tree->msgs, store_msg_ref(m));
         tree->bytes += store_msg_cost(m);

@@ -1,8 +1,10 @@
 /* tests/fuzz/fuzz_refill.c: a page of old messages, or a barrier's requests for holds, from another peer.
  * Claims: the store keeps its invariants, and a page changes no logical state.
- * Mode byte: 1 the rest is requests for holds. */
+ * Mode byte: 1 the rest is requests for holds; 2 the tree has a backlog. */
+#include "store/apply.h"
 #include "store/internal_channels.h"
 #include "store/retention/refill.h"
+#include "store/sessions/command.h"
 #include "tests/fuzz/fuzz.h"
 
 static void publish(struct store *s, uint64_t time_ms, const char *channel, struct dun_slice data)
@@ -16,6 +18,32 @@ static void publish(struct store *s, uint64_t time_ms, const char *channel, stru
     struct dun_blob *blob = dun_blob_take(&b);
     store_apply(s, 0, time_ms, blob, &result);
     dun_blob_unref(blob);
+}
+
+/* A session is owed all messages of the tree. */
+static void subscribe(struct store *s)
+{
+    const struct session_entry entries[] = {
+        {.type = SESSION_ATTACH,
+         .worker = 1,
+         .expiry_s = 60,
+         .peer = dun_slice_str("n1"),
+         .client = dun_slice_str("c")},
+        {.type = SESSION_SUBSCRIBE, .id = 1, .seq = 1, .options = 1, .filter = dun_slice_str("#")}};
+    for (uint64_t i = 0; i < DUN_COUNT(entries); i++) {
+        char name[DUN_CHANNEL_MAX];
+        struct dun_buf data = {0};
+        struct store_result result;
+        session_entry_write(&data, &entries[i]);
+        struct store_op op = {
+            .type = STORE_OP_PUBLISH,
+            .publish = {.channel = session_channel(dun_slice_str("@t:"), 0, name),
+                        .data = dun_buf_view(&data),
+                        .options.fence = {.conn = 1, .number = i, .has_commands = true}}};
+        store_apply_decoded(s, 0, 0, &op, &result);
+        DUN_ASSERT(result.err == DUN_OK);
+        dun_buf_deinit(&data);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -37,7 +65,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     DUN_ASSERT(e == DUN_OK);
 
     struct fuzz_in input = {data, size};
-    bool holds = (fuzz_u8(&input) & 1) != 0;
+    uint8_t mode = fuzz_u8(&input);
+    bool holds = (mode & 1) != 0;
+    if ((mode & 2) != 0) subscribe(s);
     struct dun_slice bytes = fuzz_copy(fuzz_take(&input, DUN_PAYLOAD_MAX));
     if (holds && bytes.len != 0) {
         publish(s, 100, STORE_BARRIER_PREFIX "0", bytes);

@@ -77,6 +77,7 @@ static void check_same(const struct store *a, const struct store *b)
 
 static void copy_again(struct store *from, struct store *to)
 {
+    store_allow_owed_records(from, true);
     bool accepted = copy(from, to, dun_slice("", 0));
     DUN_ASSERT(accepted);
     check_same(from, to);
