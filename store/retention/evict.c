@@ -122,20 +122,26 @@ static uint64_t history_bytes(const struct store_share_use *u)
     return bytes;
 }
 
-/* A namespace is charged for the channels that its own eviction has emptied, or it would grow by them. */
-uint64_t store_evictable_bytes(const struct store_share_use *u)
-{
-    return history_bytes(u) + u->by_kind[STORE_KIND_EVICTED] + u->owed.bytes;
-}
-
 static bool backlogs_are_next(const struct store_share_use *u)
 {
-    return rules_backlogs_lose(u->owed.bytes, store_evictable_bytes(u) - u->owed.bytes);
+    return rules_backlogs_lose(u->owed.bytes, history_bytes(u));
+}
+
+/* A namespace is charged for the channels that its own eviction has emptied, or it would grow by them.
+ * But they are soon dropped, so no owed message makes room for them. */
+static uint64_t charged_empty_bytes(const struct store_share_use *u)
+{
+    return backlogs_are_next(u) ? 0 : u->by_kind[STORE_KIND_EVICTED];
+}
+
+uint64_t store_evictable_bytes(const struct store_share_use *u)
+{
+    return history_bytes(u) + charged_empty_bytes(u) + u->owed.bytes;
 }
 
 static bool can_lose(const struct store_share_use *u)
 {
-    return u->messages != 0 || backlogs_are_next(u);
+    return u->messages != 0 || u->owed.bytes != 0;
 }
 
 /* Returns false if @g has no backlog with messages of @standing. */
@@ -223,7 +229,7 @@ static struct survey survey(const struct store *s, bool aside)
 static uint64_t excess(const struct store *s, const struct survey *v, uint64_t limit)
 {
     if (v->largest == STORE_NS_NONE) return 0;
-    uint64_t empty = v->empty - s->uses[v->largest].by_kind[STORE_KIND_EVICTED];
+    uint64_t empty = v->empty - charged_empty_bytes(&s->uses[v->largest]);
     return above(store_counted(s) - above(empty, store_allowance(s)), limit);
 }
 
@@ -271,7 +277,7 @@ static uint64_t own_bytes(const struct store_share_use *u, uint64_t limit)
 {
     uint64_t emptied = u->by_kind[STORE_KIND_EVICTED];
     uint64_t charged = u->bytes - u->by_kind[STORE_KIND_EMPTY];
-    uint64_t values = charged - store_evictable_bytes(u);
+    uint64_t values = charged - emptied - history_bytes(u) - u->owed.bytes;
     return charged - above(emptied, limit / STORE_ALLOWANCE_SHARE) - above(values, limit / 2);
 }
 

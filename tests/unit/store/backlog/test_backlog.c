@@ -136,6 +136,21 @@ static void the_largest_backlog_pays_for_the_limit_of_its_namespace(void **state
     assert_true(lost(STORE_LOSS_MEMORY) > FITTING);
 }
 
+static void a_flood_of_new_topics_leaves_commands_and_a_quarter_of_history(void **state)
+{
+    char name[32];
+    (void)state;
+    start(bx_tree(100), MEMORY, "#");
+    bx_subscribe(&x, 2, "cmd", 1, 1);
+    bx_publish(&x, "@t:cmd", 50, true);
+    for (uint32_t i = 0; i < 8 * FITTING; i++) {
+        snprintf(name, sizeof name, "@t:reply/%u", i);
+        bx_publish(&x, name, 1, i > 4 * FITTING);
+    }
+    expect("@t:cmd", 50, false);
+    assert_true(usage_of(1).messages > FITTING / 8);
+}
+
 static void what_is_beyond_history_size_takes_only_free_memory(void **state)
 {
     (void)state;
@@ -201,6 +216,7 @@ int main(void)
         TEST(history_remove_ends_them_without_an_alarm),
         TEST(they_expire_once_the_peer_knows_that_they_were_not_delivered),
         TEST(the_largest_backlog_pays_for_the_limit_of_its_namespace),
+        TEST(a_flood_of_new_topics_leaves_commands_and_a_quarter_of_history),
         TEST(what_is_beyond_history_size_takes_only_free_memory),
         TEST(a_stream_without_backlogs_leaves_the_history_to_tell_of_losses),
         TEST(a_stream_tells_of_more_losses_than_fit_into_a_chunk),
