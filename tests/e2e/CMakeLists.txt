@@ -205,6 +205,7 @@ dun_e2e_test(mqtt_sdks 300 LOAD 2)
 dun_e2e_test(mqtt_habits 200)
 dun_e2e_test(mqtt_failures 900 LOAD 4 MEASURES FULL asan tsan)
 dun_e2e_test(mqtt_kills 1800 LOAD 4 MEASURES FULL asan tsan)
+dun_e2e_test(mqtt_full_store 3000 ALONE LONG)
 
 # Operating a cluster. `reload` allows no reconnect.
 dun_e2e_test(reload 200 LOAD 4 GATE asan tsan)
