@@ -102,6 +102,8 @@ struct store {
     } evictions[STORE_NAMESPACES_MAX];
     uint32_t limited_count; /* no namespace from this index on has its own max_memory */
     bool evicting;          /* the last eviction has left work for the next one */
+    bool handing_over;      /* likewise, because backlogs kept what it took from the history */
+    uint64_t bytes_after_eviction;
     struct store_tombstones tombstones;
     struct store_use total;
     uint64_t evicted, evicted_last, expired;

@@ -14,8 +14,10 @@ enum {
     BATCH_AGE_SHARE = 8,  /* they may be younger than the first one by this part of its age */
     CALL_STEPS = 4096,    /* a call ends after so many, and one more for each STEP_BYTES to free */
     STEP_BYTES = 32,
-    /* A message that a backlog keeps frees nothing, and millions may come in a row. So it counts for more. */
-    OWED_STEPS = 64,
+    /* A message that a backlog keeps frees nothing, and millions may come in a row. So a call hands over
+     * only so many, and one more for each HANDOVER_BYTES by which the store has grown. */
+    CALL_HANDOVERS = 16,
+    HANDOVER_BYTES = 8,
     BEYOND_SHARE =
         256, /* backlogs may take this part of the budget beyond history_size, from anybody */
     SLACK_SHARE = 1024,    /* evict this part of the budget more than needed, ... */
@@ -28,6 +30,7 @@ struct pool {
     struct store *store;
     bool aside;
     uint64_t steps;
+    uint64_t handovers; /* from the history to backlogs, that the call may still make */
 };
 
 static const struct store_share_use *use_of(const struct store *s, bool aside, uint32_t ns)
@@ -106,7 +109,7 @@ static bool cut_some(struct pool *p, uint32_t ns, uint32_t cut, uint64_t bytes)
         if (cut != STORE_CUT_SURPLUS) count_eviction(s, m->owner);
         uint64_t owed = h->use.owed.messages;
         store_retention_pop(g, m->owner, true);
-        if (h->use.owed.messages > owed) p->steps += OWED_STEPS;
+        if (h->use.owed.messages > owed && p->handovers != 0) p->handovers--;
         gone++;
     }
     if (!g->aside) store_group_leave(s, (uint32_t)(g - s->groups), before);
@@ -282,37 +285,48 @@ static uint64_t own_bytes(const struct store_share_use *u, uint64_t limit)
 }
 
 /* A reload may lower a limit by gigabytes, so later calls do the rest. */
-static void keep_own_limit(struct store *s, uint32_t ns)
+static void keep_own_limit(struct pool *p, uint32_t ns)
 {
+    struct store *s = p->store;
     const struct store_share_use *u = &s->uses[ns];
     uint64_t limit = s->namespaces[ns].max_memory;
     if (limit == 0 || own_bytes(u, limit) <= limit) return;
-    struct pool p = {.store = s};
+    p->steps = 0;
     uint64_t before = s->evictions[ns].count;
-    while (own_bytes(u, limit) > less_slack(limit) && can_lose(u) && p.steps < CALL_STEPS)
-        evict_from(&p, ns, own_bytes(u, limit) - less_slack(limit));
+    while (own_bytes(u, limit) > less_slack(limit) && can_lose(u) && p->steps < CALL_STEPS &&
+           p->handovers != 0)
+        evict_from(p, ns, own_bytes(u, limit) - less_slack(limit));
     s->evictions[ns].limited += s->evictions[ns].count - before;
 }
 
-void store_evict(struct store *s)
+static void keep_store_limit(struct pool *p)
 {
-    while (s->tombstones.bytes > s->max_memory / STORE_TOMBSTONES_SHARE ||
-           s->tombstones.count > STORE_TOMBSTONES_MAX)
-        store_forget_tombstone(s);
-    for (uint32_t ns = 0; ns < s->limited_count; ns++)
-        keep_own_limit(s, ns);
+    struct store *s = p->store;
     s->evicting = false;
     if (store_counted(s) <= s->max_memory) return;
-    struct pool p = {.store = s};
     struct survey v = survey(s, false);
     uint64_t bytes = excess(s, &v, s->max_memory), steps_max = CALL_STEPS + bytes / STEP_BYTES;
-    while (bytes != 0 && p.steps < steps_max) {
+    for (p->steps = 0; bytes != 0 && p->steps < steps_max && p->handovers != 0;) {
         if (!s->namespaces[v.largest].evicted_last || !store_forget_tombstone(s))
-            evict_some(&p, &v, bytes);
+            evict_some(p, &v, bytes);
         v = survey(s, false);
         bytes = excess(s, &v, less_slack(s->max_memory));
     }
     s->evicting = bytes != 0;
+}
+
+void store_evict(struct store *s)
+{
+    uint64_t growth = above(s->total.bytes, s->bytes_after_eviction);
+    struct pool p = {.store = s, .handovers = CALL_HANDOVERS + growth / HANDOVER_BYTES};
+    while (s->tombstones.bytes > s->max_memory / STORE_TOMBSTONES_SHARE ||
+           s->tombstones.count > STORE_TOMBSTONES_MAX)
+        store_forget_tombstone(s);
+    for (uint32_t ns = 0; ns < s->limited_count; ns++)
+        keep_own_limit(&p, ns);
+    keep_store_limit(&p);
+    s->bytes_after_eviction = s->total.bytes;
+    s->handing_over = p.handovers == 0;
 }
 
 void store_evict_aside(struct store *s)

@@ -7,7 +7,7 @@
 enum {
     TRIM_BATCH = 1000, /* messages per hold of a guard, so a reader waits for microseconds only */
     SWEEP_MAX = 8192,  /* channels and messages that one store_trim() spends on a sweep */
-    OWED_BATCHES_MAX = 128, /* of messages that leave backlogs in one store_trim() */
+    OWED_BATCHES_MAX = 128, /* of each kind of work for backlogs, in one store_trim() */
     AGE_BATCHES_MAX = 512,  /* in one store_trim(); more than a second of publishes */
 };
 
@@ -141,4 +141,6 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
         store_group_leave(s, group, before);
     }
     store_evict(s);
+    for (int batch = 0; batch < OWED_BATCHES_MAX && s->handing_over; batch++)
+        store_evict(s);
 }

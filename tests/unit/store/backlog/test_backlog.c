@@ -151,6 +151,21 @@ static void a_flood_of_new_topics_leaves_commands_and_a_quarter_of_history(void 
     assert_true(usage_of(1).messages > FITTING / 8);
 }
 
+static void no_publish_hands_much_of_the_history_over_to_backlogs(void **state)
+{
+    char name[32];
+    (void)state;
+    start(bx_tree(100), 8ULL * MEMORY, "#");
+    for (uint32_t i = 0; lost(STORE_LOSS_MEMORY) == 0; i++) {
+        uint64_t before = fx_stats(x.store).evicted;
+        snprintf(name, sizeof name, "@t:meter/%u", i % 4000);
+        bx_publish(&x, name, 1, true);
+        assert_true(fx_stats(x.store).evicted - before < 1000);
+        assert_true(fx_stats(x.store).bytes < 9ULL * MEMORY);
+    }
+    assert_true(fx_stats(x.store).evicted > 5000);
+}
+
 static void what_is_beyond_history_size_takes_only_free_memory(void **state)
 {
     (void)state;
@@ -217,6 +232,7 @@ int main(void)
         TEST(they_expire_once_the_peer_knows_that_they_were_not_delivered),
         TEST(the_largest_backlog_pays_for_the_limit_of_its_namespace),
         TEST(a_flood_of_new_topics_leaves_commands_and_a_quarter_of_history),
+        TEST(no_publish_hands_much_of_the_history_over_to_backlogs),
         TEST(what_is_beyond_history_size_takes_only_free_memory),
         TEST(a_stream_without_backlogs_leaves_the_history_to_tell_of_losses),
         TEST(a_stream_tells_of_more_losses_than_fit_into_a_chunk),
