@@ -128,8 +128,10 @@ void store_state_largest_users(const struct store *s, struct store_state_users *
     for (const struct store_group *g = s->groups; g < s->groups + s->replicated_count; g++) {
         if (g->sessions == NULL) continue;
         const struct session_users *all = &g->sessions->users;
-        /* The n largest entries of a heap lie within its first n levels. */
-        for (size_t i = 0; i < all->by_name.count && i < 1U << STORE_STATE_USERS_MAX; i++)
-            rank_user(s, all->heap[i]->name, all->heap[i]->bytes, out);
+        for (uint32_t i = 0; i < all->ranks.count && i < 1U << STORE_STATE_USERS_MAX; i++) {
+            const struct session_user *u =
+                DUN_CONTAINER(dun_min_heap_at(&all->ranks, i), struct session_user, rank);
+            rank_user(s, u->name, u->bytes, out);
+        }
     }
 }

@@ -127,7 +127,7 @@ static void retire(struct session_run *run, uint64_t worker)
 static void resume(struct session_run *run, struct session_record *r)
 {
     struct session_state *s = r->state;
-    session_state_set_due(&run->table->states, s, 0);
+    dun_min_heap_remove(&run->table->states.heap, &s->due);
     session_state_leave_slots(&run->table->states, s);
     for (uint32_t i = 0; i < s->sub_count; i++)
         session_notify(run, r, session_sub_entry(s->subs[i]));

@@ -56,8 +56,9 @@ static const struct session_record *name_due(const struct session_states *all, u
     size_t count = 0, bytes = 0;
     for (uint32_t i = 0; i < end && count < ENDS_MAX && bytes < WILL_BYTES_MAX; i++) {
         uint32_t place = places[i];
-        if (place > all->heap_count || all->heap[place - 1]->due_ms > clock_ms) continue;
-        last = all->heap[place - 1]->record;
+        struct dun_min_node *due = dun_min_heap_at(&all->heap, place - 1);
+        if (due == NULL || due->key > clock_ms) continue;
+        last = DUN_CONTAINER(due, struct session_state, due)->record;
         session_entry_write(
             commands, &(struct session_entry){.type = SESSION_DUE, .conn = last->by_conn.hash});
         count++;

@@ -156,45 +156,6 @@ void session_sub_remove(struct session_states *all, struct session_sub *sub)
     s->subs = dun_realloc(s->subs, s->sub_cap * sizeof(struct session_sub *));
 }
 
-/* ---- the heap ---- */
-
-static void put(struct session_states *all, uint32_t place, struct session_state *s)
-{
-    all->heap[place - 1] = s;
-    s->heap_place = place;
-}
-
-/* Puts @s at the free @place, or as far above or below it as its time demands. */
-static void sift(struct session_states *all, uint32_t place, struct session_state *s)
-{
-    for (; place > 1 && all->heap[place / 2 - 1]->due_ms > s->due_ms; place /= 2)
-        put(all, place, all->heap[place / 2 - 1]);
-    while (2 * place <= all->heap_count) {
-        uint32_t child = 2 * place;
-        child += child < all->heap_count && all->heap[child]->due_ms < all->heap[child - 1]->due_ms;
-        if (all->heap[child - 1]->due_ms >= s->due_ms) break;
-        put(all, place, all->heap[child - 1]);
-        place = child;
-    }
-    put(all, place, s);
-}
-
-void session_state_set_due(struct session_states *all, struct session_state *s, uint64_t due_ms)
-{
-    if (s->heap_place != 0) {
-        struct session_state *last = all->heap[--all->heap_count];
-        if (last != s) sift(all, s->heap_place, last);
-        s->heap_place = 0;
-    }
-    s->due_ms = due_ms;
-    if (due_ms == 0) return;
-    if (all->heap_count == all->heap_cap) {
-        all->heap_cap = 2 * all->heap_cap + 16;
-        all->heap = dun_realloc(all->heap, all->heap_cap * sizeof(struct session_state *));
-    }
-    sift(all, ++all->heap_count, s);
-}
-
 /* ---- states ---- */
 
 struct session_state *session_state_create(struct session_states *all, struct session_record *r)
@@ -217,7 +178,7 @@ void session_state_clear(struct session_states *all, struct session_state *s)
 void session_state_destroy(struct session_states *all, struct session_state *s)
 {
     session_state_clear(all, s);
-    session_state_set_due(all, s, 0);
+    dun_min_heap_remove(&all->heap, &s->due);
     charge_state(all, s, SESSION_STATE_COST, 0);
     dun_free(s->subs);
     dun_free(s);
@@ -243,7 +204,6 @@ void session_state_set_unreleased(struct session_states *all, struct session_sta
 
 void session_states_deinit(struct session_states *all)
 {
-    DUN_ASSERT(all->bytes == 0 && all->heap_count == 0 && all->shares.count == 0);
+    DUN_ASSERT(all->bytes == 0 && all->heap.count == 0 && all->shares.count == 0);
     dun_map_deinit(&all->shares);
-    dun_free(all->heap);
 }

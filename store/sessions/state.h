@@ -53,16 +53,14 @@ struct session_state {
     uint64_t epoch;                /* the tree's, when its last connection began */
     uint64_t sent_to;              /* its client may have got the messages up to this offset */
     uint64_t left_ms;              /* the group's clock, when its last connection ended */
-    uint64_t due_ms;
+    struct dun_min_node due;       /* see (3) */
     uint32_t expiry_s, will_delay_s;
     uint32_t sub_count, sub_cap, sub_bytes; /* the last by session_sub_bytes() */
-    uint32_t heap_place;                    /* 1 is the top; 0: it is not in the heap */
 };
 
 /* The states of a group. Zero-initialise to start. */
 struct session_states {
-    struct session_state **heap;
-    uint32_t heap_count, heap_cap;
+    struct dun_min_heap heap;
     struct backlogs *backlogs; /* of the group */
     struct dun_map shares;
     struct dun_list changed; /* shares whose slots are yet to be lent; empty between operations */
@@ -78,8 +76,6 @@ void session_state_clear(struct session_states *all, struct session_state *s);
 void session_state_leave_slots(struct session_states *all, const struct session_state *s);
 void session_state_set_unreleased(struct session_states *all, struct session_state *s, uint16_t id,
                                   bool is_unreleased);
-/* Puts @s into the heap, or moves it there. A @due_ms of 0 takes it out. */
-void session_state_set_due(struct session_states *all, struct session_state *s, uint64_t due_ms);
 
 static inline struct dun_slice session_sub_filter(const struct session_sub *sub)
 {

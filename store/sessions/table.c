@@ -196,8 +196,7 @@ void session_schedule(struct session_table *t, struct session_record *r)
     struct session_state *s = r->state;
     uint32_t wait_s =
         r->will != NULL && s->will_delay_s < s->expiry_s ? s->will_delay_s : s->expiry_s;
-    uint64_t due_ms = s->left_ms + wait_s * 1000ULL;
-    session_state_set_due(&t->states, s, due_ms != 0 ? due_ms : 1);
+    dun_min_heap_set(&t->states.heap, &s->due, s->left_ms + wait_s * 1000ULL);
 }
 
 /* The key of a share has its filter in place of a client id. */
@@ -293,15 +292,16 @@ void session_table_check(const struct session_table *t, uint64_t value_bytes)
         bytes += record_cost(r) + will_cost(r);
         exempt += exempt_cost(r);
         owned += r->owner != NULL;
-        DUN_ASSERT((r->owner == NULL) == (r->state != NULL && r->state->heap_place != 0));
+        DUN_ASSERT((r->owner == NULL) == (r->state != NULL && r->state->due.place != 0));
     }
     DUN_MAP_EACH (o, &t->owners, const struct session_owner, node) {
         DUN_ASSERT(!dun_list_empty(&o->records));
         DUN_LIST_EACH (r, &o->records, const struct session_record, in_owner)
             owned -= r->owner == o;
     }
-    for (uint32_t place = 2; place <= t->states.heap_count; place++)
-        DUN_ASSERT(t->states.heap[place / 2 - 1]->due_ms <= t->states.heap[place - 1]->due_ms);
+    for (uint32_t i = 1; i < t->states.heap.count; i++)
+        DUN_ASSERT(dun_min_heap_at(&t->states.heap, (i - 1) / 2)->key <=
+                   dun_min_heap_at(&t->states.heap, i)->key);
     session_users_check(&t->users);
     DUN_ASSERT(t->users.bytes == session_table_bytes(t) + value_bytes && t->exempt_bytes == exempt);
     DUN_ASSERT(dun_list_empty(&t->states.changed));

@@ -42,27 +42,6 @@ static uint64_t entry_cost(const struct session_user *u)
            2 * sizeof(void *);
 }
 
-static void put_user(struct session_users *all, size_t place, struct session_user *u)
-{
-    all->heap[place - 1] = u;
-    u->heap_place = (uint32_t)place;
-}
-
-/* Puts @u at the free @place, or as far above or below it as its bytes demand. */
-static void sift_user(struct session_users *all, size_t place, struct session_user *u)
-{
-    for (; place > 1 && all->heap[place / 2 - 1]->bytes < u->bytes; place /= 2)
-        put_user(all, place, all->heap[place / 2 - 1]);
-    for (size_t count = all->by_name.count; 2 * place <= count;) {
-        size_t child = 2 * place;
-        child += child < count && all->heap[child]->bytes > all->heap[child - 1]->bytes;
-        if (all->heap[child - 1]->bytes <= u->bytes) break;
-        put_user(all, place, all->heap[child - 1]);
-        place = child;
-    }
-    put_user(all, place, u);
-}
-
 uint64_t session_user_bytes(const struct session_users *all, struct dun_slice name)
 {
     char text[STORE_USER_NAME_MAX + 1];
@@ -80,12 +59,7 @@ struct session_user *session_user_of(struct session_users *all, struct dun_slice
     if (u != NULL) return u;
     u = dun_malloc(sizeof *u);
     *u = (struct session_user){.all = all, .name = dun_blob_copy(name.data, name.len)};
-    if (all->by_name.count == all->heap_cap) {
-        all->heap_cap = 2 * all->heap_cap + 4;
-        all->heap = dun_realloc(all->heap, all->heap_cap * sizeof(struct session_user *));
-    }
     dun_map_insert(&all->by_name, &u->node, hash);
-    put_user(all, all->by_name.count, u);
     all->own_bytes += entry_cost(u);
     return u;
 }
@@ -97,12 +71,11 @@ void session_user_charge(struct session_user *u, uint64_t before, uint64_t after
     u->bytes = u->bytes - before + after;
     all->bytes = all->bytes - before + after;
     if (u->bytes != 0) {
-        sift_user(all, u->heap_place, u);
+        dun_min_heap_set(&all->ranks, &u->rank, UINT64_MAX - u->bytes);
         return;
     }
     dun_map_remove(&all->by_name, &u->node);
-    struct session_user *last = all->heap[all->by_name.count];
-    if (last != u) sift_user(all, u->heap_place, last);
+    dun_min_heap_remove(&all->ranks, &u->rank);
     all->own_bytes -= entry_cost(u);
     dun_blob_unref(u->name);
     dun_free(u);
@@ -112,16 +85,13 @@ void session_users_deinit(struct session_users *all)
 {
     DUN_ASSERT(all->by_name.count == 0 && all->bytes == 0 && all->own_bytes == 0);
     dun_map_deinit(&all->by_name);
-    dun_free(all->heap);
 }
 
 void session_users_check(const struct session_users *all)
 {
     uint64_t bytes = 0;
-    for (size_t place = 1; place <= all->by_name.count; place++) {
-        const struct session_user *u = all->heap[place - 1];
-        DUN_ASSERT(u->heap_place == place && u->bytes != 0);
-        DUN_ASSERT(place == 1 || u->bytes <= all->heap[place / 2 - 1]->bytes);
+    DUN_MAP_EACH (u, &all->by_name, const struct session_user, node) {
+        DUN_ASSERT(u->bytes != 0 && u->rank.place != 0 && u->rank.key == UINT64_MAX - u->bytes);
         bytes += u->bytes;
     }
     DUN_ASSERT(bytes == all->bytes);

@@ -7,20 +7,20 @@
 
 #include "base/blob.h"
 #include "base/map.h"
+#include "base/min_heap.h"
 
 struct session_user {
     struct dun_map_node node;
     struct session_users *all;
     struct dun_blob *name; /* a long one is shortened; see STORE_USER_NAME_MAX */
     uint64_t bytes;
-    uint32_t heap_place; /* 1 is the top */
+    struct dun_min_node rank;
 };
 
 struct session_users {
     const uint8_t *hash_key;
     struct dun_map by_name;
-    struct session_user **heap;
-    size_t heap_cap;
+    struct dun_min_heap ranks;
     uint64_t bytes;     /* the sum of all charges */
     uint64_t own_bytes; /* what the entries take; they count towards max_memory, but are no state */
 };
