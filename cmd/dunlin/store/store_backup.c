@@ -3,6 +3,7 @@
 
 #include "cmd/args.h"
 #include "cmd/dunlin/saved_output.h"
+#include "cmd/dunlin/store/earlier_backup.h"
 #include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/backup_restore.h"
@@ -155,39 +156,6 @@ static bool lies_in(const char *dir, const char *file)
     return same;
 }
 
-static int stop_at_summary(void *summary, struct backup_item item)
-{
-    *(struct backup_summary *)summary = item.summary;
-    return item.type == BACKUP_SUMMARY ? -1 : 0;
-}
-
-/* Voters that lose their disks, and lack cluster.existing, found a new cluster that has all groups.
- * Its backup must not destroy the one that a restore needs. */
-static int spare_other_cluster(const struct backup_job *job, const char *file)
-{
-    struct backup_summary earlier = {0};
-    const char *refusal = NULL;
-    char id[DUN_ID_TEXT_SIZE], kept[PATH_MAX + 1 + DUN_ID_TEXT_SIZE];
-    int in = open(file, O_RDONLY | O_CLOEXEC);
-    if (in < 0) return EXIT_FINE;
-    dun_err e = backup_scan(in, stop_at_summary, &earlier, &refusal);
-    close(in);
-    if (e != DUN_E_CLOSED || earlier.messages == 0 ||
-        dun_id_equal(earlier.cluster, job->summary.cluster))
-        return EXIT_FINE;
-    if (job->summary.messages == 0)
-        return args_fail(EXIT_REFUSED,
-                         "%s holds no message, and %s holds %" PRIu64
-                         " of another cluster; name another file, or add --force",
-                         job->dir, file, earlier.messages);
-    (void)snprintf(kept, sizeof kept, "%.*s.%s", PATH_MAX, file,
-                   dun_id_is_none(earlier.cluster) ? "without-id"
-                                                   : dun_id_text(earlier.cluster, id));
-    if (link(file, kept) != 0 && rename(file, kept) != 0) return fail_on(kept);
-    return args_fail(
-        EXIT_FINE, "warning: the earlier backup has another cluster id, so it is kept as %s", kept);
-}
-
 /* An earlier backup of that name stays until the new one is complete and synced. */
 static int back_up_to_file(struct backup_job *job, const char *file)
 {
@@ -203,7 +171,10 @@ static int back_up_to_file(struct backup_job *job, const char *file)
     mask_stop_signals(SIG_UNBLOCK);
     status = out < 0 ? fail_on(file) : take_backup(job, out);
     if (status == EXIT_FINE && fsync(out) != 0) status = fail_on(file);
-    if (status == EXIT_FINE && !job->force) status = spare_other_cluster(job, file);
+    if (status == EXIT_FINE)
+        status =
+            earlier_backup_spare(file, &(struct new_backup){job->dir, job->summary,
+                                                            lseek(out, 0, SEEK_CUR), job->force});
     if (status == EXIT_FINE && rename(temporary, file) != 0) status = fail_on(file);
     if (out >= 0 && status != EXIT_FINE) (void)unlink(temporary);
     if (status == EXIT_FINE && durable_sync(out) != 0) status = fail_on(file);

@@ -58,6 +58,36 @@ story('a peer that has lost its disk replaces no backup, unless that is forced',
   assert.notDeepEqual(fs.readFileSync(file), bytes);
 });
 
+story('a much smaller backup keeps the earlier one, and so do those of the next nights', async () => {
+  const { peer, folder, file } = await peerWithBackup();
+  const keptBy = async (dir, ...options) => {
+    const earlier = fs.readFileSync(file);
+    const { status, stderr } = await store('backup', dir, file, ...options).exited;
+    assert.equal(status, 0, stderr);
+    const kept = stderr.match(/warning: .* kept as (.*)/)?.[1];
+    if (kept) assert.deepEqual(fs.readFileSync(kept), earlier);
+    return kept;
+  };
+  const grow = async (name, ...messages) => {
+    fs.cpSync(peer.dir, `${peer.dir}.${name}`, { recursive: true });
+    await peer.start().ready();
+    for (const data of messages) await call(peer, 'publish', { channel: 'a', data });
+    await peer.terminate();
+    return `${peer.dir}.${name}`;
+  };
+  const fewer = await grow('fewer', 2, 3, 4, 5);
+  const smaller = await grow('smaller', ...Array(3).fill('x'.repeat(60_000)));
+  assert.equal(await keptBy(peer.dir), undefined);
+  const first = await keptBy(smaller);
+  assert.equal(await keptBy(smaller), undefined);
+
+  const old = Array.from({ length: 7 }, (_, i) => `${file}.before-2020010${i + 1}T000000Z`);
+  old.forEach((name, i) => fs.writeFileSync(name, 'x'.repeat(i === 0 ? 1e6 : 1)));
+  const second = await keptBy(fewer, '--force');
+  const left = fs.readdirSync(folder).map((name) => `${folder}/${name}`);
+  assert.deepEqual(left, [file, old[0], ...old.slice(2), first, second], 'the largest and the newest seven');
+});
+
 story('a signal leaves no temporary file, and changes nothing', async () => {
   const { peer, folder, file, bytes } = await peerWithBackup();
   const [fifo, stuck] = [`${folder}.fifo`, `${folder}.stuck`];
