@@ -289,6 +289,7 @@ struct retention_status {
     /* A static string: a setting with which most voters keep more. NULL: none. It is "namespaces" if
      * this peer lacks one. */
     const char *setting;
+    bool compared;     /* the settings of all voters are known, as far as they send them */
     bool in_namespace; /* the setting is an option of the namespace @ns */
     char ns[DUN_NAME_MAX + 1];
     char own[DUN_QUANTITY_SIZE], usual[DUN_QUANTITY_SIZE]; /* its value here, and at most voters */

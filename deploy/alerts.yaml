@@ -230,6 +230,15 @@ groups:
           description: Read them with dunlin store salvage, and then remove them with dunlin store remove.
           runbook: docs/run/troubleshooting.md#a-disk-is-full-slow-or-damaged
 
+      - alert: DunlinHistorySetAside
+        expr: max by (code, peer) (dunlin_finding{code="history_set_aside"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "New settings at {{ $labels.peer }} have discarded most of a namespace's history."
+          description: The peer keeps a copy for a day. dunlin status says how to get the history back.
+          runbook: docs/run/troubleshooting.md#the-cluster-has-a-finding
+
       - alert: DunlinClientsNearLimit
         expr: dunlin_clients / dunlin_clients_max > 0.8
         for: 10m

@@ -133,9 +133,10 @@ void retention_settings_compare(struct retention *r)
     struct retention_status *status = &r->status;
     struct panel voters = {0};
     uint64_t memories[REPLICA_SLOTS];
-    uint32_t memory_count = 0, count;
+    uint32_t memory_count = 0, voter_count = 0, count;
     for (uint32_t i = 0; i < r->shared->replicas.count; i++) {
         if (!replica_in(r->groups->voter_slots, i)) continue;
+        voter_count++;
         bool self = i == r->shared->replicas.self;
         const struct retention_peer *p = retention_peer(r, i);
         if (self || (p != NULL && p->settings.count != 0))
@@ -147,6 +148,8 @@ void retention_settings_compare(struct retention *r)
     r->differ = false;
     *status =
         (struct retention_status){.refilling = status->refilling, .refilled = status->refilled};
+    status->compared = r->groups->recovered && groups_self_votes(r->groups) &&
+                       (!retention_is_on(r) || voters.count == voter_count);
     compare_memory(r, memories, memory_count);
     if (status->setting == NULL && lacks_namespace(r, &voters)) status->setting = "namespaces";
     const struct store_namespace *list = store_namespaces(r->shared->store, &count);

@@ -295,6 +295,22 @@ void journal_set_aside(struct journal *j, const char *reason)
     j->aside_reason = reason;
 }
 
+struct shrink_loss journal_before_reload(struct journal *j, const struct store_namespace *list,
+                                         uint32_t count)
+{
+    struct shrink_loss loss = shrink_by_reload(j->config.store, list, count);
+    if (loss.before == 0) return loss;
+    journal_writer_abort(&j->compacting); /* The rest of its snapshot would lack the messages. */
+    j->spare = JOURNAL_SPARE_FLUSH;
+    j->log_due = true;
+    return loss;
+}
+
+bool journal_is_sparing(const struct journal *j)
+{
+    return j->spare != JOURNAL_SPARE_NONE;
+}
+
 void journal_discard(struct journal *j, uint32_t group)
 {
     if (journal_has_messages(j, group)) journal_set_aside(j, "replaced");

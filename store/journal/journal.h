@@ -16,11 +16,13 @@
  *     is there, and gets a snapshot later.
  * (4) A message that the files show as committed leaves them only by retention, or when a synced copy
  *     contains it. Otherwise they are set aside first, and only the operator removes those.
+ * (5) Before lower settings take most of a namespace's history from the files, those are set aside too.
  * All calls belong to the store's writer. */
 #ifndef DUN_STORE_JOURNAL_JOURNAL_H
 #define DUN_STORE_JOURNAL_JOURNAL_H
 
 #include "store/journal/journal_format.h"
+#include "store/journal/shrink.h"
 #include "store/store.h"
 
 enum {
@@ -53,6 +55,10 @@ struct journal_config {
     bool from_backup;    /* with `restored`: dunlin store restore has written them */
     bool discard;        /* start empty; files with messages are set aside */
     bool counts_only; /* verify the files, but leave the store empty; only the report is of use */
+    struct shrink_census *census; /* with counts_only: gets each message, unless it is NULL */
+    /* The settings under which the files were written, for shrink_census_begin(). Only journal_open()
+     * reads them. NULL: it compares nothing. */
+    const struct dun_buf *earlier_settings;
     uint64_t wall_ms;
     /* Not NULL: gets each intact operation of the files that is not applied to the store, because it
      * lies behind damage or is not known to be committed. The operation is borrowed. Only a message
@@ -88,6 +94,7 @@ struct journal_report {
     uint32_t groups;     /* that have committed any */
     uint64_t
         messages; /* only with counts_only; those that have left the history may be among them */
+    struct shrink_loss loss; /* if there is one, the start sets the files aside */
 };
 
 struct journal;
@@ -180,12 +187,16 @@ enum journal_io_type {
     JOURNAL_IO_SET_ASIDE
 };
 
+/* With these reasons, the files are set aside as a precaution, and the batch goes on if that fails. */
+#define JOURNAL_ASIDE_SETTINGS "settings"
+#define JOURNAL_ASIDE_UNSURE "unsure" /* see shrink_loss.unsure */
+
 struct journal_io {
     enum journal_io_type type;
     struct journal_file file;
     uint64_t offset;        /* WRITE, TRUNCATE */
     struct dun_blob *bytes; /* WRITE */
-    const char *reason;     /* SET_ASIDE: "damaged" or "replaced"; static */
+    const char *reason;     /* SET_ASIDE: "damaged", "replaced", or one of those above; static */
     /* WRITE: unless this is 0, zeros follow the bytes up to this offset, which is the end of a block.
      * Such a write suits direct I/O. */
     uint64_t zeros_to;
@@ -228,6 +239,11 @@ void journal_files_lost(struct journal *j);
 void journal_set_free(struct journal *j, uint64_t bytes);
 /* The store has got messages that are in no file, so the log is compacted now. */
 void journal_compact_soon(struct journal *j);
+/* Call it before the store gets the namespaces @list. If it returns a loss, the files are set aside
+ * with all that is committed by now. journal_is_sparing() is true until that is done. */
+struct shrink_loss journal_before_reload(struct journal *j, const struct store_namespace *list,
+                                         uint32_t count);
+bool journal_is_sparing(const struct journal *j);
 /* Is a compaction due for lack of room, and does the room suffice to finish it? */
 bool journal_will_shrink(const struct journal *j);
 

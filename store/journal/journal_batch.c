@@ -357,6 +357,10 @@ static void fill_log_lane(struct journal *j, uint64_t now_ms, uint64_t wall_ms)
     j->log_in_flight = log_is_due(j, now_ms) || (running && (empty || any_base_due(j)));
     j->taken_ms = now_ms;
     if (!j->log_in_flight) return;
+    if (j->spare == JOURNAL_SPARE_DUE) {
+        if (j->aside_reason == NULL) j->aside_reason = JOURNAL_ASIDE_SETTINGS;
+        j->spare = JOURNAL_SPARE_IN_FLIGHT;
+    }
     if (j->aside_reason != NULL) set_files_aside(j);
     if (j->repairing) name_repaired_snapshots(j);
     write_log(j, wall_ms);
@@ -367,7 +371,9 @@ static void fill_log_lane(struct journal *j, uint64_t now_ms, uint64_t wall_ms)
         remove_files(j, JOURNAL_LANE_LOG, &j->removable);
         remove_files(j, JOURNAL_LANE_LOG, &j->garbage_in_flight);
     }
-    j->log_due = j->commit_due = false;
+    if (j->spare == JOURNAL_SPARE_FLUSH) j->spare = JOURNAL_SPARE_DUE;
+    j->log_due = j->spare == JOURNAL_SPARE_DUE;
+    j->commit_due = false;
     j->logged_ms = now_ms;
     j->logged_expired = j->config.store->expired;
     j->stopped = j->stopping;
@@ -428,6 +434,7 @@ static void note_logged(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_G
     j->synced_cluster = j->logged_cluster;
     j->synced_format = j->logged_format;
     move_files(&j->removable, &j->garbage_in_flight);
+    if (j->spare == JOURNAL_SPARE_IN_FLIGHT) j->spare = JOURNAL_SPARE_NONE;
     j->starting = false;
     j->batches++;
 }

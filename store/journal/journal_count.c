@@ -5,28 +5,46 @@
 #include "store/record.h"
 #include "store/stream.h"
 
-bool journal_count_is_message(struct dun_slice bytes)
+static void count_message(struct journal_count *count, struct dun_slice channel, uint64_t time_ms,
+                          size_t bytes, bool in_snapshot)
+{
+    if (store_internal_channel(channel) != NULL) return;
+    count->messages++;
+    if (count->census != NULL)
+        shrink_census_add(count->census, count->group, channel, time_ms, bytes, in_snapshot);
+}
+
+void journal_count_op(struct journal_count *count, uint64_t time_ms, struct dun_slice bytes)
 {
     struct store_op op;
-    return store_op_decode(bytes, &op) == DUN_OK && op.type == STORE_OP_PUBLISH &&
-           !op.publish.options.skip_history && store_internal_channel(op.publish.channel) == NULL;
+    if (store_op_decode(bytes, &op) == DUN_OK && op.type == STORE_OP_PUBLISH &&
+        !op.publish.options.skip_history)
+        count_message(count, op.publish.channel, time_ms,
+                      op.publish.data.len + op.publish.tags.len + op.publish.info.len, false);
 }
 
 /* @r is at the record's array. Returns false if the record is malformed. */
 static bool count_record(struct journal_count *count, uint64_t type, struct mp_reader r)
 {
+    count->ended = type == STORE_RECORD_END;
+    if (type == STORE_RECORD_MESSAGE) {
+        struct store_old_msg m;
+        if (store_read_message(&r, &m) != DUN_OK) return false;
+        count_message(count, m.channel, m.time_ms,
+                      m.payload.data.len + m.payload.tags.len + m.payload.info.len, true);
+        return true;
+    }
     (void)mp_read_array(&r, UINT32_MAX);
     if (type == STORE_RECORD_HEAD) {
         (void)mp_read_uint(&r);
         count->op = mp_read_uint(&r);
     } else if (type == STORE_RECORD_OP) {
-        (void)mp_read_uint(&r);
+        uint64_t time_ms = mp_read_uint(&r);
         count->op++;
-        count->messages += journal_count_is_message(mp_read_bytes(&r, DUN_OP_MAX));
-    } else if (type == STORE_RECORD_MESSAGE || type == STORE_RECORD_VALUE) {
+        journal_count_op(count, time_ms, mp_read_bytes(&r, DUN_OP_MAX));
+    } else if (type == STORE_RECORD_VALUE) {
         count->messages += store_internal_channel(mp_read_bytes(&r, DUN_CHANNEL_MAX)) == NULL;
     }
-    count->ended = type == STORE_RECORD_END;
     return mp_ok(&r);
 }
 

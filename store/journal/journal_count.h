@@ -3,10 +3,12 @@
 #ifndef DUN_STORE_JOURNAL_JOURNAL_COUNT_H
 #define DUN_STORE_JOURNAL_JOURNAL_COUNT_H
 
-#include "base/slice.h"
+#include "store/journal/shrink.h"
 
-/* Zero-initialise it for each snapshot. */
+/* Set the first two fields for each snapshot, and zero the others. */
 struct journal_count {
+    struct shrink_census *census; /* gets each message of the history, unless it is NULL */
+    uint32_t group;
     uint64_t op; /* the last operation that the snapshot holds */
     uint64_t messages;
     bool ended;
@@ -14,7 +16,7 @@ struct journal_count {
 
 /* Adds the next chunk of a snapshot (stream.h). Returns false if it is malformed. */
 bool journal_count_chunk(struct journal_count *count, struct dun_slice chunk);
-/* Returns true if the encoded operation @bytes stores a message of the application. */
-bool journal_count_is_message(struct dun_slice bytes);
+/* Adds the encoded operation @bytes, if it stores a message of the application. */
+void journal_count_op(struct journal_count *count, uint64_t time_ms, struct dun_slice bytes);
 
 #endif

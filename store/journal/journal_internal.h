@@ -109,6 +109,13 @@ struct journal {
      * discarded, so the first time keeps all such groups. */
     bool aside_asked;
     const char *aside_reason; /* not NULL: the next write of the log sets them aside first */
+    /* The steps by which lower settings have the files set aside. Each takes one write of the log. */
+    enum {
+        JOURNAL_SPARE_NONE,
+        JOURNAL_SPARE_FLUSH, /* the files lack the last commits */
+        JOURNAL_SPARE_DUE,
+        JOURNAL_SPARE_IN_FLIGHT
+    } spare;
     /* Damaged files are being replaced. The new snapshots keep their temporary names until all are
      * written, so a start that is interrupted leaves nothing that the next one would keep. */
     bool repairing;

@@ -194,13 +194,43 @@ static dun_err try_open(struct journal **out, const struct journal_config *c,
     return end_scan(s, e);
 }
 
+/* Reads the files once more if a setting is lower, because only now are the groups' clocks known. */
+static struct shrink_loss find_loss(const struct journal *j, const struct journal_reader *reader)
+{
+    struct journal_config c = {.id = j->id, .counts_only = true};
+    c.census = shrink_census_begin(j->config.store, dun_buf_view(j->config.earlier_settings));
+    if (c.census == NULL) return (struct shrink_loss){0};
+    for (uint32_t i = 0; i < j->group_count; i++)
+        shrink_census_set_clock(c.census, i, j->groups[i].clock_ms + j->groups[i].down_ms);
+    struct store_config empty = {.group_count = j->group_count,
+                                 .namespaces = &(struct store_namespace){.history_size = 0},
+                                 .namespace_count = 1,
+                                 .max_memory = UINT64_MAX / 2};
+    struct journal *counter = NULL;
+    struct journal_report report;
+    dun_err e = store_create(&c.store, &empty);
+    DUN_ASSERT(e == DUN_OK);
+    /* If the disk fails now, the messages up to there stand for all. */
+    (void)try_open(&counter, &c, reader, &report, true);
+    journal_destroy(counter);
+    store_destroy(c.store);
+    return shrink_census_end(c.census, report.snapshot_bytes);
+}
+
 dun_err journal_open(struct journal **out, const struct journal_config *c,
                      const struct journal_reader *reader, struct journal_report *report)
 {
     DUN_ASSERT(c->name == NULL || strlen(c->name) <= DUN_NAME_MAX);
     /* A second attempt would report operations to left_out() twice. */
     dun_err e = try_open(out, c, reader, report, c->left_out == NULL);
-    return e == DUN_E_MORE ? try_open(out, c, reader, report, false) : e;
+    if (e == DUN_E_MORE) e = try_open(out, c, reader, report, false);
+    if (e != DUN_OK || c->earlier_settings == NULL || report->verdict == JOURNAL_EMPTY ||
+        report->verdict == JOURNAL_DAMAGED)
+        return e;
+    report->loss = find_loss(*out, reader);
+    if (report->loss.before != 0)
+        (*out)->aside_reason = report->loss.unsure ? JOURNAL_ASIDE_UNSURE : JOURNAL_ASIDE_SETTINGS;
+    return DUN_OK;
 }
 
 dun_err journal_peek(const struct journal_config *c, uint32_t group_count,

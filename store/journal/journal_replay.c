@@ -59,7 +59,7 @@ static dun_err read_snapshot(struct journal *j, struct journal_scan *s, uint32_t
 {
     struct journal_group *g = &j->groups[group];
     struct journal_cursor *c = &s->cursor;
-    struct journal_count count = {0};
+    struct journal_count count = {.census = j->config.census, .group = group};
     struct store_stream_in *in =
         j->config.counts_only ? NULL : store_stream_in_create(j->config.store);
     uint64_t type = 0;
@@ -152,14 +152,16 @@ static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r
     struct journal_group *g = &j->groups[group];
     uint64_t commit = mp_read_uint(r), clock_ms = mp_read_uint(r), wall_ms = mp_read_uint(r);
     if (!mp_at_end(r) || commit < g->commit || commit > g->tail.head) return false;
+    struct journal_count count = {.census = j->config.census, .group = group};
     while (g->commit < commit) {
         struct store_result result;
         struct journal_entry e = journal_tail_at(&g->tail, ++g->commit);
         if (j->config.counts_only)
-            report->messages += journal_count_is_message(dun_blob_slice(e.op));
+            journal_count_op(&count, e.time_ms, dun_blob_slice(e.op));
         else
             store_apply(j->config.store, group, e.time_ms, e.op, &result);
     }
+    report->messages += count.messages;
     uint64_t kept_bytes = j->config.name != NULL ? RECENT_BYTES : 0; /* a tool serves no peer */
     while (g->tail.bytes > kept_bytes && g->tail.first <= commit) {
         g->before_ms = journal_tail_at(&g->tail, g->tail.first).time_ms;

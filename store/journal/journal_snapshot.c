@@ -203,7 +203,7 @@ bool journal_will_shrink(const struct journal *j)
 
 static bool may_compact(const struct journal *j)
 {
-    return !j->starting && !j->stopping;
+    return !j->starting && !j->stopping && !journal_is_sparing(j);
 }
 
 static bool must_slow_log(const struct journal *j)

@@ -14,8 +14,6 @@
 enum { COPY_BYTES = 1 << 20 };
 
 static const char prefix[] = "aside-";
-/* This folder holds only links to files that are still in place, or copies of them. */
-static const char unfinished[] = "aside.tmp";
 
 /* Few bytes are allowed, so that a name can be printed as it is, and leads nowhere else. */
 static bool is_set_name(const char *name)
@@ -50,40 +48,54 @@ static int copy_file(int dir, const char *name, int folder)
     return files_close(from, files_close(to, sent < 0 ? -1 : fsync(to)));
 }
 
+/* The journal's other lane may be removing a file that the head no longer needs. */
+static int link_file(int dir, const char *name, void *folder)
+{
+    return linkat(dir, name, *(int *)folder, name, 0) == 0 || errno == ENOENT ? 0 : -1;
+}
+
 static int keep_file(int dir, const char *name, void *folder)
 {
-    if (linkat(dir, name, *(int *)folder, name, 0) == 0) return 0;
+    if (link_file(dir, name, folder) == 0) return 0;
     bool no_links = errno == EPERM || errno == EOPNOTSUPP || errno == EMLINK || errno == ENOSYS;
     return no_links ? copy_file(dir, name, *(int *)folder) : -1;
 }
 
-static void choose_name(int dir, const char *reason, char name[ASIDE_NAME_SIZE])
+void aside_name(time_t at, const char *reason, char name[ASIDE_NAME_SIZE])
 {
-    for (time_t at = time(NULL);; at++) {
-        char stamp[20] = "";
-        struct tm utc;
-        if (gmtime_r(&at, &utc) != NULL)
-            (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", &utc);
-        (void)snprintf(name, ASIDE_NAME_SIZE, "%s%s-%s", prefix, stamp, reason);
-        if (faccessat(dir, name, F_OK, 0) != 0) return;
-    }
+    char stamp[20] = "";
+    struct tm utc;
+    if (gmtime_r(&at, &utc) != NULL) (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", &utc);
+    (void)snprintf(name, ASIDE_NAME_SIZE, "%s%s-%s", prefix, stamp, reason);
+}
+
+int aside_collect(int dir, bool may_copy)
+{
+    if (files_remove_folder(dir, ASIDE_UNFINISHED) != 0 && errno != ENOENT) return -1;
+    if (mkdirat(dir, ASIDE_UNFINISHED, 0700) != 0) return -1;
+    int folder = files_open_folder(dir, ASIDE_UNFINISHED);
+    if (folder < 0) return -1;
+    files_copy_owner(dir, folder);
+    int result = files_visit_journal(dir, may_copy ? keep_file : link_file, &folder);
+    if (files_close(folder, result == 0 ? fsync(folder) : -1) == 0) return 0;
+    int error = errno;
+    (void)files_remove_folder(dir, ASIDE_UNFINISHED); /* copies may be what has filled the disk */
+    errno = error;
+    return -1;
+}
+
+int aside_finish(int dir, const char *folder, const char *reason, char name[ASIDE_NAME_SIZE])
+{
+    time_t at = time(NULL);
+    do {
+        aside_name(at++, reason, name);
+    } while (faccessat(dir, name, F_OK, 0) == 0);
+    return renameat(dir, folder, dir, name) == 0 ? fsync(dir) : -1;
 }
 
 int aside_create(int dir, const char *reason, char name[ASIDE_NAME_SIZE])
 {
-    if (files_remove_folder(dir, unfinished) != 0 && errno != ENOENT) return -1;
-    int folder = mkdirat(dir, unfinished, 0700) == 0 ? files_open_folder(dir, unfinished) : -1;
-    if (folder < 0) return -1;
-    files_copy_owner(dir, folder);
-    int result = files_visit_journal(dir, keep_file, &folder);
-    if (files_close(folder, result == 0 ? fsync(folder) : -1) != 0) {
-        int error = errno;
-        (void)files_remove_folder(dir, unfinished); /* copies may be what has filled the disk */
-        errno = error;
-        return -1;
-    }
-    choose_name(dir, reason, name);
-    return renameat(dir, unfinished, dir, name) == 0 ? fsync(dir) : -1;
+    return aside_collect(dir, true) == 0 ? aside_finish(dir, ASIDE_UNFINISHED, reason, name) : -1;
 }
 
 /* ---- listing ---- */

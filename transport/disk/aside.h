@@ -6,7 +6,12 @@
 #ifndef DUN_TRANSPORT_DISK_ASIDE_H
 #define DUN_TRANSPORT_DISK_ASIDE_H
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <time.h>
+
+/* This folder holds only links to files that are still in place, or copies of them. */
+#define ASIDE_UNFINISHED "aside.tmp"
 
 enum { ASIDE_NAME_SIZE = 64 };
 
@@ -18,6 +23,10 @@ struct aside {
 
 /* Sets the journal's files aside, and syncs that. @reason: one short word. */
 int aside_create(int dir, const char *reason, char name[ASIDE_NAME_SIZE]);
+/* These are its two steps. The first fills ASIDE_UNFINISHED, and the second makes a set of @folder. */
+int aside_collect(int dir, bool may_copy);
+int aside_finish(int dir, const char *folder, const char *reason, char name[ASIDE_NAME_SIZE]);
+void aside_name(time_t at, const char *reason, char name[ASIDE_NAME_SIZE]);
 /* Calls @each for every set, oldest first. */
 int aside_list(int dir, void (*each)(void *arg, const struct aside *set), void *arg);
 /* ENOENT: @name is no set. ENOTEMPTY: it also holds files that are not ours, and these stay. */

@@ -38,6 +38,7 @@ struct directory *directory_open_unlocked(const char *path, bool writable, char 
     d->fd = fd;
     d->lock_file.fd = -1;
     pthread_mutex_init(&d->lock, NULL);
+    pthread_mutex_init(&d->spare_lock, NULL);
     d->mode = writable ? O_RDWR : O_RDONLY;
     return d;
 }
@@ -138,6 +139,7 @@ void directory_close(struct directory *d)
     lock_file_release(&d->lock_file, d->fd);
     close(d->fd);
     pthread_mutex_destroy(&d->lock);
+    pthread_mutex_destroy(&d->spare_lock);
     dun_free(d->names);
     dun_free(d);
 }

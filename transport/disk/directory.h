@@ -47,6 +47,8 @@ dun_err directory_read(struct directory *d, const struct journal_config *c, stru
 
 struct directory_outcome {
     char aside[ASIDE_NAME_SIZE]; /* not "": the batch has set the files aside under this name */
+    char spare[ASIDE_NAME_SIZE]; /* the same for a spare set (spare.h) */
+    int spare_error;             /* not 0: the errno for which one was not made, or was given up */
     /* After a failure: */
     const char *call; /* static */
     char file[JOURNAL_NAME_SIZE];
@@ -58,6 +60,8 @@ struct directory_outcome {
 dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
                           struct directory_outcome *outcome) DUN_MUST_USE;
 
+/* As spare_make_room(), for any thread. Notes in @outcome if a listed set has gone. */
+bool directory_give_up_spare(struct directory *d, struct directory_outcome *outcome);
 /* Creates the reserve if it is missing. false: there is no room for it. */
 bool directory_make_reserve(struct directory *d);
 
@@ -72,7 +76,9 @@ struct directory_news {
 struct directory_news directory_news(struct directory *d, bool look);
 
 struct directory_aside {
-    uint64_t count, bytes;
+    uint64_t count, spare_count; /* the first leaves out the spare sets */
+    uint64_t bytes;              /* of both kinds */
+    char oldest_spare[ASIDE_NAME_SIZE];
 };
 struct directory_aside directory_aside(const struct directory *d);
 

@@ -32,7 +32,9 @@ struct directory {
     _Atomic uint64_t operations;
     _Atomic uint64_t free_bytes, free_until_ms; /* the last reading, and how long it may be used */
     _Atomic bool may_be_new; /* it has got a new head, and its own name may not be synced yet */
-    pthread_mutex_t lock;    /* for the rest, while the lanes work */
+    _Atomic bool gave_up_spare;
+    pthread_mutex_t spare_lock;       /* a lane that needs room waits until the other has made it */
+    pthread_mutex_t lock;             /* for the rest, while the lanes work */
     char (*names)[JOURNAL_NAME_SIZE]; /* of the journal's files that should be there */
     uint32_t name_count;
     struct directory_news news;

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "transport/disk/durable.h"
+#include "transport/disk/spare.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -87,6 +88,21 @@ static int sync_directory(struct directory *d)
     return atomic_exchange(&d->may_be_new, false) ? durable_sync(d->fd) : fsync(d->fd);
 }
 
+static int set_aside(struct directory *d, const char *reason, struct directory_outcome *outcome)
+{
+    if (strcmp(reason, JOURNAL_ASIDE_UNSURE) == 0) {
+        (void)spare_create(d->fd, false, NULL);
+        return 0;
+    }
+    if (strcmp(reason, JOURNAL_ASIDE_SETTINGS) != 0)
+        return aside_create(d->fd, reason, outcome->aside);
+    /* Only a start has the time to copy. A running peer would count as hung. */
+    if (spare_create(d->fd, d->progress_ms != NULL, outcome->spare) == 0) return 0;
+    outcome->spare[0] = '\0';
+    outcome->spare_error = errno;
+    return 0;
+}
+
 /* Negative: it failed, see errno. */
 static int perform(struct directory *d, enum journal_lane lane, const struct journal_io *io,
                    struct directory_outcome *outcome)
@@ -105,7 +121,7 @@ static int perform(struct directory *d, enum journal_lane lane, const struct jou
     case JOURNAL_IO_RENAME: return rename_file(d, lane, io->file, name);
     case JOURNAL_IO_REMOVE: return remove_file(d, lane, name);
     case JOURNAL_IO_SYNC_DIRECTORY: return sync_directory(d);
-    case JOURNAL_IO_SET_ASIDE: return aside_create(d->fd, io->reason, outcome->aside);
+    case JOURNAL_IO_SET_ASIDE: return set_aside(d, io->reason, outcome);
     }
     DUN_UNREACHABLE();
 }
@@ -121,12 +137,28 @@ static bool give_up_reserve(struct directory *d)
     return gone;
 }
 
+bool directory_give_up_spare(struct directory *d, struct directory_outcome *outcome)
+{
+    pthread_mutex_lock(&d->spare_lock);
+    bool unsure = spare_has_unsure(d->fd), gone = spare_make_room(d->fd);
+    if (gone) atomic_store(&d->gave_up_spare, true);
+    pthread_mutex_unlock(&d->spare_lock);
+    if (gone && !unsure) outcome->spare_error = ENOSPC;
+    return gone;
+}
+
 /* Deals with the error in errno. true: the batch can go on. A sync that failed is never repeated. */
 static bool recover(struct directory *d, enum journal_lane lane, const struct journal_io *io,
                     struct directory_outcome *outcome)
 {
     int error = errno;
     bool syncs = io->type == JOURNAL_IO_SYNC || io->type == JOURNAL_IO_SYNC_DIRECTORY;
+    for (bool more = !syncs; more && (error == ENOSPC || error == EDQUOT);) {
+        more = directory_give_up_spare(d, outcome);
+        if (!atomic_load(&d->gave_up_spare)) break; /* Else the other lane may just have done it. */
+        if (perform(d, lane, io, outcome) >= 0) return true;
+        error = errno;
+    }
     if ((error == ENOSPC || error == EDQUOT) && !syncs && give_up_reserve(d)) {
         /* Some file systems reuse the blocks only after a sync. */
         if (fsync(d->fd) == 0 && perform(d, lane, io, outcome) >= 0) return true;
@@ -147,7 +179,8 @@ dun_err directory_perform(struct directory *d, const struct journal_batch *batch
         [JOURNAL_IO_TRUNCATE] = "truncate",   [JOURNAL_IO_SYNC] = "sync",
         [JOURNAL_IO_RENAME] = "rename",       [JOURNAL_IO_REMOVE] = "remove",
         [JOURNAL_IO_SYNC_DIRECTORY] = "sync", [JOURNAL_IO_SET_ASIDE] = "set aside"};
-    outcome->aside[0] = '\0';
+    outcome->aside[0] = outcome->spare[0] = '\0';
+    outcome->spare_error = 0;
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct journal_io *io = &batch->at[i];
         journal_file_name(io->file, outcome->file);
@@ -251,7 +284,10 @@ struct directory_news directory_news(struct directory *d, bool look)
 static void count_aside(void *arg, const struct aside *set)
 {
     struct directory_aside *all = arg;
-    all->count++;
+    if (!spare_is_set(set->name))
+        all->count++;
+    else if (all->spare_count++ == 0)
+        memcpy(all->oldest_spare, set->name, sizeof set->name);
     all->bytes += set->bytes;
 }
 

@@ -11,6 +11,7 @@
  * from them. The second is the folder in which a restore collects them. */
 #define FILES_RESTORED "restored"
 #define FILES_RESTORING "restore.tmp"
+#define FILES_SETTINGS "retention" /* see spare.h */
 
 typedef int (*files_visit_fn)(int dir, const char *name, void *arg);
 

@@ -78,6 +78,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_KEEPS_LESS] = {"keeps_less", LEVEL_WARNING, "history", "A voter keeps less history",
                             "compare dunlind --print-config with another voter, correct it and "
                             "reload; it then fetches what it lacks"},
+    [FINDING_HISTORY_SET_ASIDE] = {"history_set_aside", LEVEL_WARNING, "set_aside",
+                                   "New settings have discarded history",
+                                   "see dunlin store list, on that host"},
     [FINDING_HISTORY_SHORT] = {"history_short", LEVEL_WARNING, "history",
                                "Memory cuts the history short",
                                "raise store.max_memory, or lower history_size or history_ttl"},

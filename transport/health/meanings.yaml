@@ -84,6 +84,10 @@
     A voter has less `store.max_memory` than most voters, has a namespace option that keeps less, or lacks a namespace.
     The finding names the setting and both values. That voter leads no group, and fetches the messages that it lacks
     once you correct it.
+- code: history_set_aside
+  meaning: >-
+    A peer's new settings have discarded most of a namespace's history. It keeps a copy for a day, from which you can
+    [get the history back](../run/data-directory.md#history-that-new-settings-discard). Its log names the namespace in `history_shrinks`.
 - code: history_short
   meaning: >-
     A peer [drops messages before they expire](limits.md#when-memory-is-full), because it has reached

@@ -132,9 +132,28 @@ static void judge_identity(const struct facts *f, const struct peer_facts *p, st
     }
 }
 
+static void judge_spare_set(const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice set = field_string(p->disk, "history_set_aside");
+    if (set.len == 0) return;
+    struct finding *found = facts_note(all, FINDING_HISTORY_SET_ASIDE, p,
+                                       "new settings at %.*s have discarded most of a namespace's "
+                                       "history, and it keeps a copy for a day",
+                                       TEXT(p->name));
+    if (found == NULL) return;
+    dun_buf_printf(
+        &found->remedy,
+        "to get it back, correct the settings. If it is still missing then, run 'dunlin store "
+        "backup DIR/%.*s FILE' at %.*s, where DIR is store.dir. Stop all voters, run 'dunlin store "
+        "restore DIR FILE --replace' at each, and start them; that sets newer messages aside. "
+        "dunlin store remove deletes a copy that you do not need",
+        TEXT(set), TEXT(p->name));
+}
+
 static void judge_disk(const struct peer_facts *p, struct findings *all)
 {
     if (p->disk.len == 0) return;
+    judge_spare_set(p, all);
     uint64_t aside = field_u64(p->disk, "aside");
     if (aside > 0)
         facts_note(

@@ -299,6 +299,7 @@ static void on_namespaces(struct core *c, struct loop_namespaces *list)
     ev.namespaces.hash = c->nc.namespaces_hash = list->hash;
     c->credentials = list->credentials;
     ev.namespaces.credentials = &c->credentials;
+    if (c->l->disk != NULL) disk_before_reload(c->l->disk, list->at, list->count);
     dun_err e = loop_step(c->node, &ev);
     DUN_ASSERT(e == DUN_OK); /* they were checked, and include those in use */
 }

@@ -213,7 +213,7 @@ static void publish_status(struct core_report *r, const struct node *node,
     fill_cpu(r, n, &st.cpu_short);
     fill_leads(node, &st);
     fill_links(&l->link, &st.links);
-    if (l->disk != NULL) disk_status(l->disk, n->disk_lags, &st.disk);
+    if (l->disk != NULL) disk_status(l->disk, n, &st.disk);
     if (l->config.tls != NULL) fill_tls(r, &st.tls);
     struct voter_names voters = voters_of(r->nc, n);
     struct loop_members *members = loop_members_update(l->members, r->nc, node, &voters);

@@ -4,6 +4,8 @@
 #include "base/clock.h"
 #include "base/thread.h"
 #include "transport/disk/directory.h"
+#include "transport/disk/spare.h"
+#include "transport/loop/disk_chores.h"
 #include "transport/loop/disk_watchdog.h"
 #include "transport/loop/loop_impl.h"
 
@@ -19,7 +21,8 @@ enum {
     SLOW_MS = 1000, /* for one batch */
     SLOW_AVERAGE_MS = 500, /* as for the finding disk_slow */
     WARN_AGAIN_MS = 60000,
-    HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
+    UNSURE_MS = 60000, /* for which a ready peer waits whether the others turn out to keep more */
+    HUNG_LOOKS = 150,  /* of disk_status(): 30 s in which this process ran */
 };
 
 struct lane {
@@ -41,6 +44,10 @@ struct disk {
     uint32_t looks; /* at the log's batch in flight */
     struct dun_log_throttle slow_log;
     struct disk_watchdog *start_watchdog; /* NULL once the peer has started */
+    const struct store *store;
+    struct dun_buf settings;  /* as the directory has them, or will after the chores */
+    bool settings_due;        /* the store may have others */
+    uint64_t unsure_until_ms; /* 0: there is no unsure set */
 
     /* The core uses the directory too, at a start and a stop. Then the lanes have no batches, but the
      * log's thread still looks at it now and then. */
@@ -51,6 +58,8 @@ struct disk {
     uint64_t batches, batch_us; /* of the log's lane */
     struct directory_news news; /* that the journal does not know yet */
     struct directory_aside aside;
+    struct disk_chores chores; /* for the thread of the compaction */
+    bool chores_due, does_chores;
     uint64_t recent_us; /* a moving average of the batches */
 };
 
@@ -63,6 +72,58 @@ static const char *remedy_of_failure(const struct disk *d, int error)
         return "make room, and start this peer again; nothing acknowledged is lost";
     return "make room, and start this peer again; the last messages were not written, and are lost "
            "if the other voters have ended too";
+}
+
+/* The caller holds the lock. */
+static void ask_for_chores(struct disk *d)
+{
+    d->chores_due = true;
+    pthread_cond_broadcast(&d->lanes[JOURNAL_LANE_COMPACTION].changed);
+}
+
+/* The caller holds the lock, which is free meanwhile. */
+static void do_chores(struct disk *d)
+{
+    struct disk_chores chores = d->chores;
+    d->chores = (struct disk_chores){0};
+    d->chores_due = false;
+    d->does_chores = true;
+    pthread_mutex_unlock(&d->lock);
+    disk_chores_do(&chores, d->directory, d->config);
+    pthread_mutex_lock(&d->lock);
+    d->does_chores = false;
+    pthread_cond_broadcast(&d->lanes[JOURNAL_LANE_COMPACTION].changed);
+}
+
+static void record_settings(struct disk *d)
+{
+    if (!d->settings_due || journal_is_sparing(d->journal)) return;
+    struct dun_buf before = d->settings;
+    d->settings_due = false;
+    d->settings = (struct dun_buf){0};
+    shrink_settings_write(d->store, &d->settings);
+    if (!dun_slice_eq(dun_buf_view(&before), dun_buf_view(&d->settings))) {
+        pthread_mutex_lock(&d->lock);
+        d->chores.settings.len = 0;
+        dun_buf_slice(&d->chores.settings, dun_buf_view(&d->settings));
+        ask_for_chores(d);
+        pthread_mutex_unlock(&d->lock);
+    }
+    dun_buf_deinit(&before);
+}
+
+/* Files of release 0.4.0 do not say under which settings they were written. So the other voters'
+ * settings stand in for those. */
+static void judge_unsure_set(struct disk *d, const struct node_status *n, uint64_t now_ms)
+{
+    bool needed = n->voter && n->retention.setting != NULL;
+    if (!n->ready) d->unsure_until_ms = now_ms + UNSURE_MS;
+    if (!needed && now_ms < d->unsure_until_ms) return;
+    d->unsure_until_ms = 0;
+    pthread_mutex_lock(&d->lock);
+    d->chores.unsure = needed ? UNSURE_IS_NEEDED : UNSURE_IS_NEEDLESS;
+    ask_for_chores(d);
+    pthread_mutex_unlock(&d->lock);
 }
 
 /* true: the core has to act. */
@@ -95,8 +156,9 @@ static void perform(struct disk *d, const struct journal_batch *batch)
     bool is_log = batch->lane == JOURNAL_LANE_LOG;
     if (is_log) pthread_mutex_lock(&d->directory_lock);
     dun_err e = directory_perform(d->directory, batch, &f);
-    if (e == DUN_OK) (void)collect_news(d, false);
+    if (e == DUN_OK) (void)collect_news(d, f.spare[0] != '\0');
     if (is_log) pthread_mutex_unlock(&d->directory_lock);
+    disk_chores_log_set(&f, d->config);
     if (e == DUN_OK && f.aside[0] != '\0')
         dun_log(d->config->log, DUN_LOG_ERROR,
                 "files_set_aside dir=%s/%s why=\"they may hold the only copy of some messages\" "
@@ -151,6 +213,9 @@ static void *run(void *arg)
             if (look_at_directory(d)) wake_core(lane);
             look_ms = dun_clock_mono_ms() + LOOK_EVERY_MS;
             pthread_mutex_lock(&d->lock);
+            if (d->aside.spare_count != 0) ask_for_chores(d);
+        } else if (!looks && d->chores_due) {
+            do_chores(d);
         } else if (batch != NULL) {
             pthread_mutex_unlock(&d->lock);
             perform_and_report(lane, batch);
@@ -183,12 +248,13 @@ dun_err disk_create(struct loop *l, char *why, size_t why_size)
     directory_report_progress(directory, &l->loading_ms);
     d->start_watchdog = disk_watchdog_start(directory, &l->config, DISK_WATCHDOG_START);
     (void)look_at_directory(d);
+    spare_read_settings(directory_descriptor(directory), &d->settings);
     for (enum journal_lane i = 0; i < JOURNAL_LANES; i++) {
         d->lanes[i] = (struct lane){.disk = d, .index = i};
         pthread_cond_init(&d->lanes[i].changed, NULL);
-        dun_thread_require(pthread_create(&d->lanes[i].thread, NULL, run, &d->lanes[i]),
-                           "writing to store.dir");
     }
+    for (struct lane *lane = d->lanes; lane < d->lanes + JOURNAL_LANES; lane++)
+        dun_thread_require(pthread_create(&lane->thread, NULL, run, lane), "writing to store.dir");
     l->disk = d;
     return DUN_OK;
 }
@@ -207,6 +273,8 @@ static struct directory_news tell_journal(struct disk *d)
             "from its memory\" remedy=\"find what did that, and keep it away from store.dir\"",
             d->config->store_dir);
     journal_files_lost(d->journal);
+    d->settings.len = 0;
+    d->settings_due = true;
     return news;
 }
 
@@ -223,7 +291,8 @@ static void wait_until_idle(struct disk *d)
 {
     pthread_mutex_lock(&d->lock);
     for (struct lane *lane = d->lanes; lane < d->lanes + JOURNAL_LANES; lane++)
-        while (lane->batch != NULL)
+        while (lane->batch != NULL ||
+               (lane->index == JOURNAL_LANE_COMPACTION && (d->chores_due || d->does_chores)))
             pthread_cond_wait(&lane->changed, &d->lock);
     pthread_mutex_unlock(&d->lock);
 }
@@ -253,6 +322,7 @@ void disk_destroy(struct disk *d)
     pthread_mutex_destroy(&d->lock);
     pthread_mutex_destroy(&d->directory_lock);
     directory_close(d->directory);
+    dun_buf_deinit(&d->settings);
     dun_free(d);
 }
 
@@ -297,6 +367,7 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
                                .always = d->config->store_sync_always,
                                .restored = d->config->store_restored && !discard,
                                .discard = discard,
+                               .earlier_settings = &d->settings,
                                .wall_ms = dun_clock_wall_ms()};
     pthread_mutex_lock(&d->directory_lock);
     dun_err e = directory_read(d->directory, &c, &d->journal, &report, wrong, sizeof wrong);
@@ -308,6 +379,9 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
         return DUN_E_CONFIG;
     }
     log_report(d, &report, dun_clock_mono_ms() - start_ms);
+    disk_chores_log_loss(&report.loss, d->config);
+    d->store = nc->store;
+    d->settings_due = true;
     if (!large)
         dun_log(d->config->log, DUN_LOG_WARN,
                 "disk_small dir=%s why=\"%s\" remedy=\"provide more, or lower store.max_memory\"",
@@ -337,7 +411,11 @@ static void perform_all_due(struct disk *d)
 static bool make_reserve(struct disk *d)
 {
     pthread_mutex_lock(&d->directory_lock);
+    struct directory_outcome outcome = {0};
     bool made = directory_make_reserve(d->directory);
+    while (!made && directory_give_up_spare(d->directory, &outcome))
+        made = directory_make_reserve(d->directory);
+    disk_chores_log_set(&outcome, d->config);
     (void)collect_news(d, false);
     pthread_mutex_unlock(&d->directory_lock);
     pthread_mutex_lock(&d->lock);
@@ -380,6 +458,10 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
             end_when_full(d);
         }
     }
+    record_settings(d);
+    wait_until_idle(d);
+    if (spare_has_unsure(directory_descriptor(d->directory)))
+        d->unsure_until_ms = dun_clock_mono_ms() + UNSURE_MS;
     pthread_mutex_lock(&d->directory_lock);
     directory_report_progress(d->directory, NULL);
     dun_err e = directory_end_restore(d->directory);
@@ -406,7 +488,16 @@ void disk_stop(struct disk *d, struct node *node)
     node_journal_update(node);
     journal_stop(d->journal);
     perform_all_due(d);
+    record_settings(d);
+    wait_until_idle(d);
     disk_watchdog_stop(watchdog);
+}
+
+void disk_before_reload(struct disk *d, const struct store_namespace *list, uint32_t count)
+{
+    struct shrink_loss loss = journal_before_reload(d->journal, list, count);
+    disk_chores_log_loss(&loss, d->config);
+    d->settings_due = true;
 }
 
 bool disk_attend(struct disk *d, enum journal_lane lane, struct node *node)
@@ -466,11 +557,13 @@ static void end_if_hung(struct disk *d, bool lags)
     _exit(EXIT_DISK);
 }
 
-void disk_status(struct disk *d, bool lags, struct hub_disk *out)
+void disk_status(struct disk *d, const struct node_status *n, struct hub_disk *out)
 {
     struct journal_stats s;
     uint64_t now_ms = dun_clock_mono_ms();
     if (d->journal == NULL) return;
+    record_settings(d);
+    if (d->unsure_until_ms != 0) judge_unsure_set(d, n, now_ms);
     journal_stats(d->journal, now_ms, &s);
     pthread_mutex_lock(&d->lock);
     *out = (struct hub_disk){.sync = s.always ? "always" : "background",
@@ -479,6 +572,7 @@ void disk_status(struct disk *d, bool lags, struct hub_disk *out)
                              .bytes = s.bytes,
                              .free_bytes = d->news.free_bytes,
                              .aside_count = d->aside.count,
+                             .spare_count = d->aside.spare_count,
                              .aside_bytes = d->aside.bytes,
                              .backlog_bytes = s.backlog_bytes,
                              .written_bytes = s.written_bytes,
@@ -486,10 +580,11 @@ void disk_status(struct disk *d, bool lags, struct hub_disk *out)
                              .syncs = d->batches,
                              .sync_us = d->batch_us,
                              .recent_us = d->recent_us};
+    (void)snprintf(out->spare, sizeof out->spare, "%s", d->aside.oldest_spare);
     bool writes = d->lanes[JOURNAL_LANE_LOG].batch != NULL;
     if (writes && s.batch_ms >= SLOW_MS) out->recent_us = s.batch_ms * 1000;
     if (writes && s.age_ms >= JOURNAL_HUNG_MS) out->hung_s = s.age_ms / 1000;
-    if (writes) end_if_hung(d, lags);
+    if (writes) end_if_hung(d, n->disk_lags);
     pthread_mutex_unlock(&d->lock);
     if (s.batch_ms >= SLOW_MS || (writes && out->recent_us / 1000 > SLOW_AVERAGE_MS))
         warn_of_slowness(d, &s, now_ms);

@@ -35,10 +35,13 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why,
 /* Blocks; after the node's last step. */
 void disk_stop(struct disk *d, struct node *node);
 
+/* Call it just before the store gets the namespaces @list. */
+void disk_before_reload(struct disk *d, const struct store_namespace *list, uint32_t count);
+
 void disk_write(struct disk *d, const struct journal_batch *batch); /* from node_out */
 /* Call it for each CORE_SYNCED; it may end the process. true once for each batch of @lane. */
 bool disk_attend(struct disk *d, enum journal_lane lane, struct node *node);
-/* Also logs what has changed. A disk that hangs ends the process, if it @lags as in struct node_status. */
-void disk_status(struct disk *d, bool lags, struct hub_disk *out);
+/* Also logs what has changed. A disk that hangs ends the process, if @n says that it lags. */
+void disk_status(struct disk *d, const struct node_status *n, struct hub_disk *out);
 
 #endif

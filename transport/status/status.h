@@ -35,6 +35,8 @@ struct hub_disk {
     bool in_use;
     uint64_t bytes, free_bytes, backlog_bytes, written_bytes;
     uint64_t aside_count, aside_bytes; /* sets of files that wait for the operator */
+    uint64_t spare_count;              /* sets with history that lower settings have discarded */
+    char spare[64];                    /* the name of the oldest one */
     uint64_t snapshots, syncs, sync_us;
     uint64_t recent_us; /* of one sync */
     uint64_t hung_s;    /* for which the present one has hung; 0: it has not */

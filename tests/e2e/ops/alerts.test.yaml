@@ -119,6 +119,7 @@ tests:
       - {series: 'dunlin_finding{code="history_short",instance="a"}', values: '1x60'}
       - {series: 'dunlin_finding{code="disk_low",instance="a"}', values: '1x60'}
       - {series: 'dunlin_finding{code="files_set_aside",instance="a"}', values: '1x60'}
+      - {series: 'dunlin_finding{code="history_set_aside",instance="a"}', values: '1x60'}
       - {series: 'dunlin_clients{instance="a"}', values: '900x60'}
       - {series: 'dunlin_clients_max{instance="a"}', values: '1000x60'}
     promql_expr_test:
@@ -133,6 +134,7 @@ tests:
           - {labels: '{alertname="DunlinHistoryShort"}', value: 1}
           - {labels: '{alertname="DunlinDiskNearlyFull"}', value: 1}
           - {labels: '{alertname="DunlinFilesSetAside"}', value: 1}
+          - {labels: '{alertname="DunlinHistorySetAside"}', value: 1}
           - {labels: '{alertname="DunlinClientsNearLimit"}', value: 1}
 
   - name: of Kafka, a broker that is away, a hanging transaction, bad records and lost publishes

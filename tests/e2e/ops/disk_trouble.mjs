@@ -49,6 +49,20 @@ story('a small disk is reported, frees itself, and shows what others take', () =
     assert.deepEqual(await dataOf(n1), ['kept']);
   }));
 
+story('a copy of discarded history gives way when the disk fills', () =>
+  onSmallDisk('always', async (n1) => {
+    for (let i = 0; i < 36; i++) await publish(n1, LARGE);
+    await n1.terminate();
+    n1.extra.push('--set', 'namespaces..history_size=1');
+    await n1.start().ready();
+    await n1.logged(/history_set_aside/);
+    await until('only the copy has the old log', 20_000, async () => (await gauge([n1], 'dunlin_disk_bytes'))[0] < 1 << 20);
+    assert.throws(() => fs.writeFileSync(join(n1.dir, 'other'), Buffer.alloc(4 << 20)), /ENOSPC/);
+    for (let i = 0; i < 5; i++) await publish(n1, LARGE);
+    await n1.logged(/history_not_kept .*No space left/);
+    assert.deepEqual(fs.readdirSync(n1.dir).filter((name) => /^(aside|reserve)/.test(name)), ['reserve']);
+  }));
+
 story('background: a full disk ends the peer without a loss, however often it is started', () =>
   onSmallDisk('background', async (n1) => {
     const { epoch } = await publish(n1, 0);

@@ -111,12 +111,15 @@ provokes(['not_joined', 'other_cluster'], async (sees) => {
   for (const { remedy } of checks.filter(({ result }) => result === 'fail')) assert.match(remedy, /cluster\.name/);
 });
 
-provokes(['few_voters', 'history_short', 'files_set_aside'], async (sees) => {
+provokes(['few_voters', 'history_short', 'history_set_aside', 'files_set_aside'], async (sees) => {
   const cluster = await (await diskCluster({ peers: 1, edges: 1, sync: 'background', extra: set('store.max_memory=1MiB') })).start();
   const [n1, e1] = cluster.all;
   await sees('few_voters', n1, e1);
   for (let i = 0; i < 40; i++) await call(n1, 'publish', { channel: 'long', data: 'x'.repeat(60_000) });
   await whilePublishing(n1, 'x'.repeat(60_000), () => sees('history_short', n1, e1));
+  await n1.terminate();
+  n1.extra.push(...set('namespaces..history_size=1'));
+  await sees('history_set_aside', n1.start());
   await n1.terminate();
   assert.equal((await run(dunlin, ['store', 'reset', n1.dir]).exited).status, 0);
   await sees('files_set_aside', n1.start());

@@ -580,6 +580,41 @@ static void foreign_and_later_files_are_refused(void **state)
     finish(&p);
 }
 
+static void less_memory_sets_snapshots_aside_and_keeps_the_id(void **state)
+{
+    (void)state;
+    char data[2000] = "";
+    struct dun_buf earlier = {0};
+    struct peer p = {.config = {.always = true, .earlier_settings = &earlier}, .now_ms = 1000};
+    memset(data, '1', sizeof data - 1);
+    start(&p, JOURNAL_EMPTY);
+    shrink_settings_write(p.config.store, &earlier);
+    for (int i = 0; i < 200; i++)
+        publish(&p, 0, "long:a", data);
+    journal_compact_soon(p.j);
+    settle(&p);
+    crash(&p);
+    p.max_memory = 100000;
+    assert_int_equal(try_open(&p), DUN_OK);
+    assert_true(p.report.snapshots == 1 && p.report.loss.before == 200 && !p.report.loss.unsure);
+    const struct journal_batch *b = journal_take(p.j, p.now_ms, p.now_ms);
+    const struct journal_io *io = b->at;
+    while (io->type != JOURNAL_IO_WRITE && io->type != JOURNAL_IO_SET_ASIDE)
+        io++;
+    assert_int_equal(io->type, JOURNAL_IO_SET_ASIDE);
+    crash(&p);
+    p.config.earlier_settings = &(struct dun_buf){0}; /* The size of the snapshot shows it too. */
+    start(&p, JOURNAL_COMPLETE);
+    assert_true(p.report.loss.before == 200 && !p.report.loss.unsure);
+    crash(&p);
+    p.config.earlier_settings = &earlier;
+    p.now_ms += 61 * (uint64_t)MINUTE_MS; /* The messages expire while the peer is down. */
+    start(&p, JOURNAL_COMPLETE);
+    assert_int_equal(p.report.loss.before, 0);
+    finish(&p);
+    dun_buf_deinit(&earlier);
+}
+
 static void secret_expired_and_removed_messages_leave_the_disk(void **state)
 {
     (void)state;
@@ -799,6 +834,7 @@ int main(void)
         cmocka_unit_test(a_log_without_head_and_first_batch_is_not_taken_for_empty),
         cmocka_unit_test(background_files_are_complete_only_after_a_clean_stop),
         cmocka_unit_test(foreign_and_later_files_are_refused),
+        cmocka_unit_test(less_memory_sets_snapshots_aside_and_keeps_the_id),
         cmocka_unit_test(secret_expired_and_removed_messages_leave_the_disk),
         cmocka_unit_test(no_publish_waits_for_a_compaction),
         cmocka_unit_test(on_a_nearly_full_disk_the_log_waits_for_a_compaction),

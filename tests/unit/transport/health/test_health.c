@@ -191,6 +191,7 @@ static void what_a_peer_reports_of_itself(void **state)
         {"disk_low", .all = DISK("'free_bytes':299")},
         {"", .all = DISK("'free_bytes':0,'unused':'not yet'")},
         {"files_set_aside disk_slow", .all = DISK("'free_bytes':300,'aside':1,'sync_ms':500.5")},
+        {"history_set_aside", .all = DISK("'free_bytes':300,'history_set_aside':'aside-1'")},
         {"disk_slow", .all = DISK("'free_bytes':300,'hung_s':5")},
         {"", .n3 = ",'kafka':{'topic_ids':true}"},
         {"", .all = ",'kafka':{'topic_ids':false}"},
