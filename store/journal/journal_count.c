@@ -27,7 +27,7 @@ void journal_count_op(struct journal_count *count, uint64_t time_ms, struct dun_
 static bool count_record(struct journal_count *count, uint64_t type, struct mp_reader r)
 {
     count->ended = type == STORE_RECORD_END;
-    if (type == STORE_RECORD_MESSAGE) {
+    if (type == STORE_RECORD_MESSAGE || type == STORE_RECORD_OWED) {
         struct store_old_msg m;
         if (store_read_message(&r, &m) != DUN_OK) return false;
         count_message(count, m.channel, m.time_ms,

@@ -2,6 +2,7 @@
 #include "store/journal/shrink.h"
 
 #include "base/alloc.h"
+#include "store/backlog/backlog.h"
 #include "store/group.h"
 #include "store/record.h"
 
@@ -29,6 +30,7 @@ static uint64_t memory_limit(const struct store_namespace *ns)
 static bool is_lowered(const struct store_namespace *before, const struct store_namespace *after)
 {
     return after->history_size < before->history_size ||
+           after->size_limits_sessions > before->size_limits_sessions ||
            after->history_ttl_ms < before->history_ttl_ms ||
            memory_limit(after) < memory_limit(before);
 }
@@ -113,6 +115,7 @@ void shrink_settings_write(const struct store *s, struct dun_buf *out)
         mp_write_uint(out, ns->history_size);
         mp_write_uint(out, ns->history_ttl_ms);
         mp_write_uint(out, ns->max_memory);
+        mp_write_bool(out, ns->size_limits_sessions);
     }
     store_checksum_append(out, start);
 }
@@ -129,6 +132,7 @@ static bool read_settings(struct shrink_census *c, struct dun_slice bytes)
         ns->history_size = (uint32_t)mp_read_uint(&r);
         ns->history_ttl_ms = mp_read_uint(&r);
         ns->max_memory = mp_read_uint(&r);
+        ns->size_limits_sessions = mp_read_bool(&r);
     }
     return mp_at_end(&r);
 }
@@ -204,8 +208,21 @@ void shrink_census_add(struct shrink_census *c, uint32_t group, struct dun_slice
     }
 }
 
+/* The owed messages that the namespace has lost to limits that are much lower than @before. */
+static uint64_t owed_lost(const struct shrink_census *c, const struct store_namespace *before,
+                          const struct store_namespace *after)
+{
+    const struct store_losses *l = &c->store->owed_losses;
+    uint64_t lost = 0;
+    if (store_ns(c->store, dun_slice_str(l->last_filter)) != after) return 0;
+    if (c->store->max_memory < c->max_memory / 2 || memory_limit(after) < memory_limit(before) / 2)
+        lost += l->count[STORE_LOSS_MEMORY];
+    if (after->history_ttl_ms < before->history_ttl_ms / 2) lost += l->count[STORE_LOSS_TTL];
+    return lost + (before->size_limits_sessions ? 0 : l->count[STORE_LOSS_SIZE]);
+}
+
 /* Sessions can hold messages beyond history_size, which the census does not know. But if a limit has
- * fallen by more than half, what the store has evicted while it loaded the files shows the loss. */
+ * fallen by more than half, what the store has dropped while it loaded the files shows the loss. */
 static void note_evictions(const struct shrink_census *c, struct shrink_loss *loss)
 {
     const struct store *s = c->store;
@@ -213,10 +230,13 @@ static void note_evictions(const struct shrink_census *c, struct shrink_loss *lo
         const struct store_namespace *after = &s->namespaces[ns];
         uint32_t i = index_of(c->namespaces, c->count, after->name);
         if (i == c->count || c->holdings[BEFORE][i].messages == 0) continue;
-        uint64_t limited = s->evictions[ns].limited, kept = s->uses[ns].messages, lost = 0;
+        uint64_t limited = s->evictions[ns].limited, lost = 0;
+        uint64_t owed = s->uses[ns].owed.messages, kept = s->uses[ns].messages + owed;
         if (s->max_memory < c->max_memory / 2) lost += s->evictions[ns].count - limited;
         if (memory_limit(after) < memory_limit(&c->namespaces[i]) / 2) lost += limited;
+        lost -= lost < owed ? lost : owed; /* backlogs may have kept what was evicted */
         note_loss(loss, after, kept + lost, kept);
+        note_loss(loss, after, kept + owed_lost(c, &c->namespaces[i], after), kept);
         /* After an eviction, the older part of a snapshot is left out without being counted. */
         if (lost != 0) note_loss(loss, after, c->in_snapshots[i], kept);
     }
@@ -288,6 +308,24 @@ static void sample_groups(const struct store *s, struct sample samples[STORE_SHA
     }
 }
 
+/* Adds what backlogs would keep of @ns beside its history. */
+static void add_owed(const struct store_group *g, uint32_t ns, struct holding *h)
+{
+    const struct store_owed *alone = &g->shares[ns].use.owed;
+    const struct msg_set *all = backlogs_messages(g->backlogs, ns);
+    uint64_t expired_to = 0;
+    if (alone->messages == 0) return;
+    for (uint64_t bit = (uint64_t)1 << 62; bit != 0; bit >>= 1) {
+        const struct msg_entry *e = msg_set_after(all, (expired_to | bit) - 1);
+        if (e != NULL && !is_alive(h, e->msg->time_ms, store_group_now(g))) expired_to |= bit;
+    }
+    uint64_t each = alone->bytes / alone->messages;
+    uint64_t bytes = alone->bytes - (h->options.size_limits_sessions ? alone->beyond : 0);
+    uint64_t kept = bytes / each * msg_set_count_after(all, expired_to) / all->count;
+    h->messages += kept;
+    h->bytes += kept * each;
+}
+
 struct shrink_loss shrink_by_reload(const struct store *s, const struct store_namespace *list,
                                     uint32_t count)
 {
@@ -307,12 +345,16 @@ struct shrink_loss shrink_by_reload(const struct store *s, const struct store_na
     sample_groups(s, samples);
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
         struct holding *h = &samples[ns].after;
-        if (samples[ns].messages == 0) continue;
+        if (!samples[ns].lowered || samples[ns].messages + s->uses[ns].owed.messages == 0) continue;
         uint64_t message_bytes = h->messages != 0 ? h->bytes / h->messages : 0;
-        h->messages = h->messages * s->uses[ns].messages / samples[ns].messages;
+        if (h->messages != 0)
+            h->messages = h->messages * s->uses[ns].messages / samples[ns].messages;
         h->bytes = h->messages * message_bytes;
+        for (uint32_t group = 0; group < s->replicated_count; group++)
+            add_owed(&s->groups[group], ns, h);
         evict_to(h, memory_limit(&h->options));
-        note_loss(&loss, &h->options, s->uses[ns].messages, h->messages);
+        note_loss(&loss, &h->options, s->uses[ns].messages + s->uses[ns].owed.messages,
+                  h->messages);
     }
     dun_free(samples);
     return loss;

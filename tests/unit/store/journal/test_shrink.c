@@ -1,5 +1,5 @@
 /* Claims of store/journal/shrink.h. A start and a reload must come to the same verdict. */
-#include "tests/unit/store/fixture.h"
+#include "tests/unit/store/backlog/fixture.h"
 
 #include "store/journal/shrink.h"
 
@@ -122,9 +122,56 @@ static void a_missing_namespace_is_a_loss_whatever_the_earlier_settings(void **s
     store_destroy(s);
 }
 
+/* An absent session is owed a message of each minute, which is far more than history_size. */
+static void fill_backlog(struct store *s, struct shrink_census *census)
+{
+    struct bx x = {.store = s};
+    bx_attach(&x);
+    bx_subscribe(&x, 1, "jobs", 1, 1);
+    for (uint32_t i = 0; i < 1000; i++) {
+        bx_wait(&x, 60000);
+        bx_publish(&x, "@t:jobs", 1, true);
+        if (census != NULL)
+            shrink_census_add(census, 0, dun_slice_str("@t:jobs"), x.now_ms, BX_PAYLOAD, false);
+    }
+}
+
+static void backlogs_count_as_history(void **state)
+{
+    static const struct {
+        uint64_t ttl_hours, own_kib;
+        bool size_is_written, loses;
+    } t[] = {{100, 0, true, true},
+             {4, 0, false, true},
+             {14, 0, false, false},
+             {100, 100, false, true},
+             {100, 500, false, false}};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct store_namespace tree = bx_tree(10);
+        struct dun_buf settings = {0};
+        tree.history_ttl_ms = 100ULL * HOUR_MS;
+        struct store *before = bx_store(tree, FX_BIG);
+        fill_backlog(before, NULL);
+        shrink_settings_write(before, &settings);
+        tree.history_ttl_ms = t[i].ttl_hours * HOUR_MS;
+        tree.max_memory = t[i].own_kib * KIB;
+        tree.size_limits_sessions = t[i].size_is_written;
+        assert_int_equal(shrink_by_reload(before, &tree, 1).before != 0, t[i].loses);
+        struct store *after = bx_store(tree, FX_BIG);
+        struct shrink_census *census = shrink_census_begin(after, dun_buf_view(&settings));
+        fill_backlog(after, census);
+        assert_int_equal(shrink_census_end(census, 0).before != 0, t[i].loses);
+        dun_buf_deinit(&settings);
+        store_destroy(before);
+        store_destroy(after);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(backlogs_count_as_history),
         cmocka_unit_test(only_the_loss_of_most_unexpired_messages_counts),
         cmocka_unit_test(settings_that_are_cut_count_as_unknown),
         cmocka_unit_test(a_missing_namespace_is_a_loss_whatever_the_earlier_settings),
