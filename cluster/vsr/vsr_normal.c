@@ -209,6 +209,8 @@ static void primary_flush(struct vsr *v)
         struct vsr_peer *p = &v->peers[i];
         if (i == shared->replicas.self || !shared->fresh[i]) continue;
         if (!p->valid || p->status == VSR_RECOVERING || p->differs) continue; /* see vsr_loss.c */
+        /* A peer that restarted from its files would get the whole log, so wait for its first ack. */
+        if (p->sent == 0 && p->commit != 0) continue;
         if (p->sent == acked(p)) p->progress_ms = shared->now_ms;
         while (prepare_some(v, i))
             continue;

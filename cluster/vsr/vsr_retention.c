@@ -31,14 +31,24 @@ void vsr_log_trim(struct vsr *v)
     }
 }
 
+/* Members count by name here. After a restart, a voter's id is unknown until its first packet, and even
+ * under a new id its files may need only the end of the log. */
+static uint64_t member_slots(const struct vsr *v)
+{
+    uint64_t slots = 0;
+    for (uint32_t k = 0; k < v->roster.count; k++)
+        if (!dun_id_is_none(v->roster.ids[k])) slots |= replica_bit(v->slots[k]);
+    return slots;
+}
+
 /* The last operation that every member, and every learner that we hear, has committed; 0 if we do not know. */
 static uint64_t held_by_all(const struct vsr *v)
 {
-    uint64_t held = v->commit;
+    uint64_t held = v->commit, members = member_slots(v);
     for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         const struct vsr_peer *p = &v->peers[i];
         if (i == v->shared->replicas.self) continue;
-        if (!replica_in(v->members, i) && !v->shared->fresh[i]) continue;
+        if (!replica_in(members, i) && !v->shared->fresh[i]) continue;
         if (p->status != VSR_NORMAL || vsr_view_cmp(p->view, v->view) != 0) return 0;
         if (p->commit < held) held = p->commit;
     }

@@ -225,6 +225,25 @@ static void a_voter_that_must_fetch_gets_no_repeats(void **state)
     one_destroy(o);
 }
 
+static void a_restarted_voter_is_not_sent_the_log_from_its_start(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr_view old = one_backup(o), view = one_elected(o, old.num);
+    for (uint32_t k = 0; k < 10; k++)
+        one_submit(o, DUN_OK);
+    one_normal(o, 1, view, 10);
+    vsr_peer_reset(&o->v, 2);
+    one_frame(o, WIRE_STATE, VSR_NORMAL, old);
+    o->in.head = o->in.commit = 7;
+    assert_int_equal(one_recv(o, 2), DUN_OK);
+    assert_int_equal(repeats(o), 0);
+    one_normal(o, 2, view, 7);
+    assert_int_equal(repeats(o), 1);
+    assert_int_equal(o->out.first_op, 8);
+    one_destroy(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -238,6 +257,7 @@ int main(void)
         cmocka_unit_test(a_primary_takes_no_more_bytes_than_its_log_may_hold),
         cmocka_unit_test(a_log_is_current_by_the_word_of_a_quorum_not_of_its_primary),
         cmocka_unit_test(a_voter_that_must_fetch_gets_no_repeats),
+        cmocka_unit_test(a_restarted_voter_is_not_sent_the_log_from_its_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

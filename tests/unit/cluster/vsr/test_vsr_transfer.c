@@ -454,6 +454,30 @@ static void a_busy_log_is_forgotten_in_step(void **state)
     one_destroy(o);
 }
 
+/* Gossip can report a new boot before the peer's first packet shows its id. */
+static void the_log_is_kept_for_a_voter_that_has_just_restarted(void **state)
+{
+    static const struct {
+        struct dun_id in_roster, known;
+        uint64_t first;
+    } t[] = {{{1, 2}, {0, 0}, 1}, {{1, 2}, {7, 7}, 1}, {{0, 0}, {0, 0}, LONG_OPS + 1}};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct one *o = one_create(3);
+        o->members.ids[2] = t[i].in_roster;
+        one_frame(o, WIRE_STATE, VSR_NORMAL, long_backup(o, LONG_OPS));
+        o->in.head = o->in.commit = LONG_OPS;
+        assert_int_equal(one_recv(o, 1), DUN_OK);
+        o->shared.fresh[2] = false;
+        o->shared.replicas.ids[2] = t[i].known;
+        vsr_peer_reset(&o->v, 2);
+        o->shared.now_ms += 1000;
+        vsr_log_forget(&o->v);
+        assert_int_equal(o->v.log.first, t[i].first);
+        one_destroy(o);
+    }
+}
+
 static void one_log_may_use_the_budget_of_all(void **state)
 {
     (void)state;
@@ -528,6 +552,7 @@ int main(void)
         cmocka_unit_test(a_question_that_does_not_fit_is_answered_with_where_we_stand),
         cmocka_unit_test(the_log_is_kept_for_a_while_and_for_snapshots),
         cmocka_unit_test(a_busy_log_is_forgotten_in_step),
+        cmocka_unit_test(the_log_is_kept_for_a_voter_that_has_just_restarted),
         cmocka_unit_test(one_log_may_use_the_budget_of_all),
         cmocka_unit_test(a_peer_that_joins_is_sent_the_log_ahead_of_its_questions),
         cmocka_unit_test(a_silent_giver_is_asked_again_and_then_left),
