@@ -18,10 +18,20 @@ static void *checked(void *p, size_t size)
     return p;
 }
 
+static void *allocate(enum dun_arena_kind kind, size_t size)
+{
+    void *p = dun_arena_serves(size) ? dun_arena_alloc(kind, size) : NULL;
+    return p != NULL ? p : checked(malloc(size), size);
+}
+
 void *dun_malloc(size_t size)
 {
-    void *p = dun_arena_serves(size) ? dun_arena_alloc(DUN_ARENA_MESSAGES, size) : NULL;
-    return p != NULL ? p : checked(malloc(size), size);
+    return allocate(size < DUN_ARENA_BODY_MIN ? DUN_ARENA_SMALL : DUN_ARENA_BODIES, size);
+}
+
+void *dun_malloc_movable(size_t size)
+{
+    return allocate(DUN_ARENA_MESSAGES, size);
 }
 
 void *dun_calloc(size_t count, size_t size)

@@ -8,6 +8,7 @@
 #include <stddef.h>
 
 void *dun_malloc(size_t size);
+void *dun_malloc_movable(size_t size);       /* only for messages; see dun_arena_offer() */
 void *dun_calloc(size_t count, size_t size); /* zeroed; overflow of the product aborts */
 void *dun_realloc(void *p, size_t size);
 char *dun_strdup(const char *s);

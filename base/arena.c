@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 enum {
-    REGION_BITS = 25, /* The arena grows by regions, which are aligned to their size. */
+    REGION_BITS = 22, /* The arena grows by regions, which are aligned to their size. */
     REGION = 1 << REGION_BITS,
     REGIONS_MAX = 1 << (48 - REGION_BITS), /* Linux maps higher addresses only on request. */
     ALIGN = 16,
@@ -21,12 +21,15 @@ enum {
     STEP_BITS = 5, /* Each doubling of the size has 32 bins. */
     BINS = REGION_BITS << STEP_BITS,
     BIN_WORDS = (BINS + 63) / 64,
-    OWNERS = 16,
     IS_FREE = 1,
     FOLLOWS_FREE = 2,
     RESTS = 4,
     RESTING_SHARE = 16,     /* of the bytes in use */
     RESTING_MAX = 32 << 10, /* A free block of this size is used at once. */
+    HOLES_SHARE = 8,        /* of the bytes in use; see (5) */
+    HOLES_MIN = 2 << 20,    /* So many bytes of holes are tolerated on top of that. */
+    SURVEY_SHARE = 128, /* Holes are added up whenever this part of the bytes in use was freed. */
+    RETRY_TICKS = 64,   /* Each tick counts this part of the pinned holes again. */
 };
 
 /* A block in use has only the tag. A free one repeats its size in its last bytes. */
@@ -40,7 +43,7 @@ struct __attribute__((may_alias)) block {
 
 _Static_assert(offsetof(struct block, by_age) + TAG <= BLOCK_MIN, "any block can be freed");
 
-/* The free blocks of one kind and owner. Each region begins with a pointer to its bins. */
+/* The free blocks of one kind. */
 struct bins {
     struct block *kept;         /* freed, but still tagged as in use: see (4) */
     bool freed_last;            /* the last call was a free */
@@ -48,16 +51,33 @@ struct bins {
     struct dun_list at[BINS];
 };
 
-static struct bins table_bins, message_bins[OWNERS];
+/* The start of each region. */
+struct region {
+    struct dun_slist_node link; /* in arena.movable, if its kind can move */
+    struct bins *bins;
+    enum dun_arena_kind kind;
+    size_t used;
+    size_t holes;  /* the free bytes outside whole pages */
+    size_t pinned; /* the holes that were left when it was last closed */
+};
+
+_Static_assert(sizeof(struct region) % ALIGN == 0, "the first block is aligned");
+
+/* Nothing is allocated from closed_bins. */
+static struct bins open_bins[DUN_ARENA_KINDS], closed_bins;
 
 static struct {
-    pthread_mutex_t lock; /* guards the rest, the bins and all tags */
+    pthread_mutex_t lock; /* guards the rest, the regions, the bins and all tags */
     size_t page, spare, used_bytes, resting_bytes;
     struct dun_list by_age, resting;
+    struct dun_slist movable;
+    struct block *next_offer; /* in the closed region; NULL if none is closed */
+    size_t freed_bytes;       /* since the holes were added up */
+    atomic_bool may_offer;    /* read without the lock */
 } arena = {.lock = PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP};
 
 static atomic_uchar regions[REGIONS_MAX / 8]; /* a bit for each address range that is ours */
-static _Thread_local unsigned depth, chosen;
+static _Thread_local unsigned depth;
 
 void dun_arena_enter(void)
 {
@@ -68,11 +88,6 @@ void dun_arena_leave(void)
 {
     DUN_ASSERT(depth != 0);
     depth--;
-}
-
-void dun_arena_choose(unsigned owner)
-{
-    chosen = owner % OWNERS;
 }
 
 /* A sanitizer sees only the blocks of its own allocator. This is NULL unless one is linked. */
@@ -105,9 +120,25 @@ static struct block *block_before(void *end, size_t bytes)
     return (void *)((char *)end - bytes);
 }
 
-static struct bins *bins_of(struct block *b)
+static struct region *region_of(void *p)
 {
-    return *(struct bins **)(void *)((char *)b - (uintptr_t)b % REGION);
+    return (void *)((char *)p - (uintptr_t)p % REGION);
+}
+
+static struct block *first_block(struct region *r)
+{
+    return block_after(r, sizeof *r + ALIGN - TAG);
+}
+
+/* A body in use ends with the pointer to its holder. */
+static size_t trailer_bytes(enum dun_arena_kind kind)
+{
+    return kind == DUN_ARENA_BODIES ? sizeof(void *) : 0;
+}
+
+static void **holder_of(struct block *b)
+{
+    return (void **)(void *)block_after(b, size_of(b)) - 1;
 }
 
 static size_t bin_of(size_t size)
@@ -130,10 +161,9 @@ static size_t pages_bytes(const struct block *b, size_t size)
     return size > kept ? (size - kept) & ~(arena.page - 1) : 0;
 }
 
-static inline void add_to_bin(struct block *b)
+static inline void add_to_bin(struct bins *bins, struct block *b)
 {
     size_t bin = bin_of(size_of(b));
-    struct bins *bins = bins_of(b);
     dun_list_prepend(&bins->at[bin], &b->in_bin);
     bins->filled[bin / 64] |= (uint64_t)1 << bin % 64;
 }
@@ -154,7 +184,7 @@ static inline void unlist(struct block *b)
         return;
     }
     size_t bin = bin_of(size_of(b));
-    struct bins *bins = bins_of(b);
+    struct bins *bins = region_of(b)->bins;
     if (dun_list_empty(&bins->at[bin])) bins->filled[bin / 64] &= ~((uint64_t)1 << bin % 64);
 }
 
@@ -168,7 +198,8 @@ static inline void add_free(struct block *b, size_t size, size_t spare, bool res
     if (rests)
         begin_rest(b);
     else
-        add_to_bin(b);
+        add_to_bin(region_of(b)->bins, b);
+    region_of(b)->holes += size - pages;
     if (pages == 0) return;
     b->by_age = (struct dun_list_node){0};
     b->spare = spare < pages ? spare : pages;
@@ -182,6 +213,7 @@ static inline size_t remove_free(struct block *b)
     DUN_ASSERT((b->tag & (IS_FREE | FOLLOWS_FREE)) == IS_FREE);
     size_t pages = pages_bytes(b, size_of(b));
     unlist(b);
+    region_of(b)->holes -= size_of(b) - pages;
     if (pages == 0) return 0;
     dun_list_remove(&b->by_age);
     arena.spare -= b->spare;
@@ -205,7 +237,7 @@ static struct block *find_free(const struct bins *bins, size_t size)
     return NULL;
 }
 
-static struct block *add_region(struct bins *bins)
+static struct block *add_region(enum dun_arena_kind kind)
 {
     char *mapped =
         mmap(NULL, 2 * (size_t)REGION, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -221,11 +253,12 @@ static struct block *add_region(struct bins *bins)
     DUN_ASSERT(i < REGIONS_MAX);
     atomic_fetch_or(&regions[i / 8], (unsigned char)(1U << i % 8));
     arena.page = (size_t)sysconf(_SC_PAGESIZE);
-    *(struct bins **)(void *)start = bins;
+    struct region *r = (void *)start;
+    *r = (struct region){.bins = &open_bins[kind], .kind = kind};
+    if (kind <= DUN_ARENA_BODIES) dun_slist_append(&arena.movable, &r->link);
     /* The region ends with the tag of an empty block that is never free. */
-    struct block *b = block_after(start, ALIGN - TAG);
-    add_free(b, REGION - ALIGN, 0, false);
-    return b;
+    add_free(first_block(r), REGION - sizeof *r - ALIGN, 0, false);
+    return first_block(r);
 }
 
 static void use_front(struct block *b, size_t size)
@@ -241,22 +274,25 @@ static void use_front(struct block *b, size_t size)
         block_after(b, whole)->tag &= ~(size_t)FOLLOWS_FREE;
     }
     arena.used_bytes += size_of(b);
+    region_of(b)->used += size_of(b);
 }
 
 void *dun_arena_alloc(enum dun_arena_kind kind, size_t size)
 {
     DUN_ASSERT(size < DUN_HEAP_LARGE);
-    size = size + TAG < BLOCK_MIN ? BLOCK_MIN : (size + TAG + ALIGN - 1) / ALIGN * ALIGN;
+    size += TAG + trailer_bytes(kind);
+    size = size < BLOCK_MIN ? BLOCK_MIN : (size + ALIGN - 1) / ALIGN * ALIGN;
     pthread_mutex_lock(&arena.lock);
-    struct bins *bins = kind == DUN_ARENA_TABLES ? &table_bins : &message_bins[chosen];
+    struct bins *bins = &open_bins[kind];
     struct block *b = bins->kept;
     if (b != NULL && size_of(b) >= size && size_of(b) < size + BLOCK_MIN) {
         bins->kept = NULL;
     } else {
         b = find_free(bins, size);
-        if (b == NULL) b = add_region(bins);
+        if (b == NULL) b = add_region(kind);
         if (b != NULL) use_front(b, size);
     }
+    if (b != NULL && kind == DUN_ARENA_BODIES) *holder_of(b) = NULL;
     bins->freed_last = false;
     pthread_mutex_unlock(&arena.lock);
     return b == NULL ? NULL : (char *)b + TAG;
@@ -267,7 +303,7 @@ size_t dun_arena_usable(void *p)
     pthread_mutex_lock(&arena.lock);
     size_t size = size_of(block_before(p, TAG));
     pthread_mutex_unlock(&arena.lock);
-    return size - TAG;
+    return size - TAG - trailer_bytes(region_of(p)->kind);
 }
 
 static void return_oldest_pages(void)
@@ -286,6 +322,10 @@ static void release(struct block *b)
     struct block *next = block_after(b, size);
     DUN_ASSERT(size >= BLOCK_MIN && (b->tag & IS_FREE) == 0 && (next->tag & FOLLOWS_FREE) == 0);
     arena.used_bytes -= size;
+    region_of(b)->used -= size;
+    arena.freed_bytes += size;
+    if (arena.freed_bytes > HOLES_MIN + arena.used_bytes / SURVEY_SHARE)
+        atomic_store_explicit(&arena.may_offer, true, memory_order_relaxed);
     b->tag |= IS_FREE; /* A second free is then noticed even after a merge. */
     if ((next->tag & IS_FREE) != 0) {
         size += size_of(next);
@@ -296,11 +336,12 @@ static void release(struct block *b)
         size += size_of(b);
         returned += remove_free(b);
     }
+    if ((uintptr_t)arena.next_offer - (uintptr_t)b < size) arena.next_offer = b;
     add_free(b, size, pages_bytes(b, size) - returned, size < RESTING_MAX);
     while (arena.resting_bytes > arena.used_bytes / RESTING_SHARE) {
         struct block *oldest = DUN_ITEM(dun_list_first(&arena.resting), struct block, in_bin);
         unlist(oldest);
-        add_to_bin(oldest);
+        add_to_bin(region_of(oldest)->bins, oldest);
     }
     while (arena.spare > DUN_ARENA_SPARE)
         return_oldest_pages();
@@ -309,12 +350,95 @@ static void release(struct block *b)
 void dun_arena_free(void *p)
 {
     struct block *b = block_before(p, TAG);
-    struct bins *bins = bins_of(b);
     pthread_mutex_lock(&arena.lock);
+    struct bins *bins = region_of(b)->bins;
     DUN_ASSERT(b != bins->kept && (b->tag & IS_FREE) == 0);
     if (bins->kept != NULL) release(bins->kept);
-    bins->kept = !bins->freed_last && size_of(b) < arena.page ? b : NULL;
+    bins->kept = !bins->freed_last && size_of(b) < arena.page && bins != &closed_bins ? b : NULL;
     if (bins->kept == NULL) release(b);
     bins->freed_last = true;
+    pthread_mutex_unlock(&arena.lock);
+}
+
+/* ---- emptying sparse regions ---- */
+
+void dun_arena_swap_holder(void *p, const void *from, void *to)
+{
+    if (!dun_arena_owns(p) || region_of(p)->kind != DUN_ARENA_BODIES) return;
+    pthread_mutex_lock(&arena.lock);
+    void **holder = holder_of(block_before(p, TAG));
+    if (*holder == from) *holder = to;
+    pthread_mutex_unlock(&arena.lock);
+}
+
+static void change_bins(struct region *r, struct bins *to)
+{
+    if (r->bins->kept != NULL) release(r->bins->kept);
+    r->bins->kept = NULL;
+    for (struct block *b = first_block(r); size_of(b) != 0; b = block_after(b, size_of(b))) {
+        if ((b->tag & (IS_FREE | RESTS)) != IS_FREE) continue;
+        unlist(b);
+        add_to_bin(to, b);
+    }
+    r->bins = to;
+}
+
+/* Returns false if there are too few holes to close a region. */
+static bool close_sparsest_region(void)
+{
+    struct region *sparsest = NULL;
+    size_t holes = 0, best_gain = 0;
+    DUN_SLIST_EACH (r, &arena.movable, struct region, link) {
+        if (r->pinned > r->holes) r->pinned = r->holes;
+        holes += r->holes - r->pinned;
+        size_t gain = (r->holes - r->pinned) * REGION / (r->used + DUN_HEAP_LARGE);
+        if (gain <= best_gain) continue;
+        best_gain = gain;
+        sparsest = r;
+    }
+    arena.freed_bytes = 0;
+    bool closes = sparsest != NULL && holes > HOLES_MIN + arena.used_bytes / HOLES_SHARE;
+    atomic_store_explicit(&arena.may_offer, closes, memory_order_relaxed);
+    if (!closes) return false;
+    change_bins(sparsest, &closed_bins);
+    arena.next_offer = first_block(sparsest);
+    return true;
+}
+
+static bool offer_next_block(size_t *budget, dun_arena_claim_fn *claim, void *ctx)
+{
+    struct block *b = arena.next_offer;
+    struct region *r = region_of(b);
+    if (size_of(b) == 0) {
+        change_bins(r, &open_bins[r->kind]);
+        r->pinned = r->holes;
+        arena.next_offer = NULL;
+        *budget -= *budget < arena.page ? *budget : arena.page;
+        return false;
+    }
+    arena.next_offer = block_after(b, size_of(b));
+    if ((b->tag & IS_FREE) != 0) return false;
+    *budget -= *budget < size_of(b) ? *budget : size_of(b);
+    if (r->kind == DUN_ARENA_MESSAGES) return claim(ctx, (char *)b + TAG, NULL);
+    return *holder_of(b) != NULL && claim(ctx, (char *)b + TAG, *holder_of(b));
+}
+
+bool dun_arena_offer(size_t *budget, dun_arena_claim_fn *claim, void *ctx)
+{
+    if (!atomic_load_explicit(&arena.may_offer, memory_order_relaxed) || depth == 0) return false;
+    bool claimed = false;
+    pthread_mutex_lock(&arena.lock);
+    while (!claimed && *budget != 0 && (arena.next_offer != NULL || close_sparsest_region()))
+        claimed = offer_next_block(budget, claim, ctx);
+    pthread_mutex_unlock(&arena.lock);
+    return claimed;
+}
+
+void dun_arena_tick(void)
+{
+    pthread_mutex_lock(&arena.lock);
+    DUN_SLIST_EACH (r, &arena.movable, struct region, link)
+        r->pinned -= r->pinned / RETRY_TICKS;
+    atomic_store_explicit(&arena.may_offer, true, memory_order_relaxed);
     pthread_mutex_unlock(&arena.lock);
 }

@@ -59,6 +59,11 @@ struct dun_blob *dun_blob_create(size_t len)
     return init(dun_malloc(sizeof(struct dun_blob) + len), len);
 }
 
+struct dun_blob *dun_blob_create_movable(size_t len)
+{
+    return init(dun_malloc_movable(sizeof(struct dun_blob) + len), len);
+}
+
 /* The buffer starts with room for the head of the blob. */
 void dun_blob_begin(struct dun_buf *b, size_t expected)
 {

@@ -18,6 +18,7 @@ struct dun_blob {
 };
 
 struct dun_blob *dun_blob_create(size_t len);                 /* one reference, bytes unset */
+struct dun_blob *dun_blob_create_movable(size_t len);         /* see dun_malloc_movable() */
 struct dun_blob *dun_blob_copy(const void *data, size_t len); /* one reference */
 struct dun_blob *dun_blob_ref(struct dun_blob *b);            /* returns @b */
 void dun_blob_unref(struct dun_blob *b);                      /* NULL is fine */

@@ -122,6 +122,13 @@ uint32_t store_channel_after(const struct store_channel *c, uint64_t seq)
     return low;
 }
 
+void store_channel_replace(struct store_channel *c, struct store_msg *m)
+{
+    uint32_t i = store_channel_after(c, m->seq - 1);
+    DUN_ASSERT(i < c->count && store_channel_at(c, i)->seq == m->seq);
+    ring_of(c)[(c->ring_start + i) & (c->ring_cap - 1)] = m;
+}
+
 void store_channel_fit(struct store_channel *c)
 {
     if (c->count <= 1) {

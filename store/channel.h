@@ -59,6 +59,8 @@ void store_channel_push(struct store_channel *c, struct store_msg *m);
 void store_channel_push_oldest(struct store_channel *c, struct store_msg *m);
 /* Removes the oldest (there must be one) and gives its reference to the caller. */
 struct store_msg *store_channel_pop(struct store_channel *c);
+/* Puts @m in the place of the message with its seq. The caller exchanges the references. */
+void store_channel_replace(struct store_channel *c, struct store_msg *m);
 /* Frees unused memory after pops. Pop does not do it, because a publish to a full ring pops too. */
 void store_channel_fit(struct store_channel *c);
 

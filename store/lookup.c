@@ -1,7 +1,17 @@
 /* store/lookup.c: finds a channel or a namespace by name; see store.h and group.h. */
 #include "store/group.h"
 
+#include "store/pattern.h"
+
 #include <sodium.h>
+
+uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
+{
+    DUN_ASSERT(group_count != 0);
+    size_t root_len = pattern_root_len(channel);
+    if (root_len != 0) channel.len = root_len;
+    return (uint32_t)(store_fixed_hash(channel) % group_count);
+}
 
 uint64_t store_name_hash(const struct store *s, struct dun_slice name)
 {

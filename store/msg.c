@@ -2,10 +2,12 @@
 #include "store/msg.h"
 
 #include "base/alloc.h"
+#include "base/arena.h"
 #include "base/assert.h"
 
 enum {
-    SHARED_MIN = 2048, /* from this size on, a second allocation matters less than a copy */
+    /* From this size on, a second allocation matters less than a copy. */
+    SHARED_MIN = DUN_ARENA_BODY_MIN,
     GAP_MAX = 3,
     UNUSED_MAX = 32, /* malloc cannot give back less */
 };
@@ -78,11 +80,12 @@ struct store_msg *store_msg_create(struct dun_slice channel, struct store_payloa
     struct store_msg *m;
     if (body != NULL && bytes >= SHARED_MIN && tags_gap <= GAP_MAX && info_gap <= GAP_MAX) {
         m = create_sharing(channel, 0, body);
+        dun_arena_swap_holder(body, NULL, m);
         m->data = p.data;
         m->tags_gap = tags_gap & GAP_MAX;
         m->info_gap = info_gap & GAP_MAX;
     } else {
-        body = dun_blob_create(size_of(channel.len) + bytes);
+        body = dun_blob_create_movable(size_of(channel.len) + bytes);
         m = init(body->data, channel);
         uint8_t *data = body->data + size_of(channel.len);
         (void)copy_part(copy_part(copy_part(data, p.data), p.tags), p.info);
@@ -110,6 +113,26 @@ struct store_msg *store_msg_alias(const struct store_msg *m, struct dun_slice na
     alias->tags_gap = m->tags_gap;
     alias->info_gap = m->info_gap;
     return alias;
+}
+
+struct store_msg *store_msg_clone(const struct store_msg *m)
+{
+    DUN_ASSERT(!m->is_alias);
+    const struct dun_blob *old = store_msg_body(m);
+    struct dun_blob *body =
+        m->shares_body ? dun_blob_create(old->len) : dun_blob_create_movable(old->len);
+    struct store_msg *clone = memcpy(body->data, old->data, old->len);
+    if (m->shares_body) {
+        clone = create_sharing(dun_slice(m->channel, m->channel_len), 0, body);
+        memcpy(clone, m, size_of(m->channel_len));
+        dun_arena_swap_holder(body, NULL, clone);
+        dun_blob_unref(body);
+    }
+    atomic_init(&clone->refs, 1);
+    clone->data.data = body->data + (m->data.data - old->data);
+    clone->fifo = (struct dun_list_node){0};
+    clone->owner = NULL;
+    return clone;
 }
 
 void store_msg_begin(struct dun_buf *b, struct dun_slice channel, size_t expected)
@@ -148,7 +171,10 @@ void store_msg_unref(struct store_msg *m)
     DUN_ASSERT(before != 0);
     if (before != 1) return;
     struct dun_blob *body = store_msg_body(m);
-    if (m->shares_body) dun_free(body_pointer(m));
+    if (m->shares_body) {
+        if (body->len >= SHARED_MIN) dun_arena_swap_holder(body, m, NULL);
+        dun_free(body_pointer(m));
+    }
     dun_blob_unref(body);
 }
 

@@ -62,6 +62,8 @@ struct dun_blob *store_msg_body(const struct store_msg *m);
 /* A message like @m, with which it shares the payload, but in the log of @name. That is a pattern which
  * matches store_msg_origin(@m), or that channel itself. It has one reference. */
 struct store_msg *store_msg_alias(const struct store_msg *m, struct dun_slice name);
+/* A copy of @m and its body, with the same cost and one reference. No other thread may use @m meanwhile. */
+struct store_msg *store_msg_clone(const struct store_msg *m);
 struct store_msg *store_msg_ref(struct store_msg *m);
 void store_msg_unref(struct store_msg *m); /* NULL is fine; any thread */
 

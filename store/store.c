@@ -2,11 +2,11 @@
 #include "store/store.h"
 
 #include "base/alloc.h"
-#include "base/arena.h"
 #include "base/assert.h"
 #include "store/apply.h"
 #include "store/backlog/backlog.h"
 #include "store/cache.h"
+#include "store/defrag.h"
 #include "store/deletion.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
@@ -107,14 +107,6 @@ void store_destroy(struct store *s)
     dun_free(s);
 }
 
-uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
-{
-    DUN_ASSERT(group_count != 0);
-    size_t root_len = pattern_root_len(channel);
-    if (root_len != 0) channel.len = root_len;
-    return (uint32_t)(store_fixed_hash(channel) % group_count);
-}
-
 /* s->namespace_count if there is none. */
 static uint32_t namespace_index(const struct store *s, const char *name)
 {
@@ -178,9 +170,7 @@ static struct store_msg *create_message(struct store *s, const struct store_grou
 static void append(struct store *s, struct store_group *g, struct store_channel *c,
                    const struct store_op *op, struct dun_blob *body)
 {
-    dun_arena_choose(c->ns + 1U);
     struct store_msg *m = create_message(s, g, op, body);
-    dun_arena_choose(0);
     m->prev_seq = c->seq;
     m->seq = (c->in_tree ? tree_head(g) : c->seq) + 1;
     if (c->in_tree && c->seq == 0) {
@@ -519,6 +509,7 @@ void store_apply_decoded(struct store *s, uint32_t group, uint64_t time_ms,
     apply_decoded(s, &s->groups[group], time_ms, op, NULL, out);
     store_group_leave(s, group, before);
     store_evict(s);
+    store_defrag_after(s, out->msg);
 }
 
 void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_blob *op,
@@ -529,6 +520,7 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
     apply(s, &s->groups[group], time_ms, op, out);
     store_group_leave(s, group, before);
     store_evict(s);
+    store_defrag_after(s, out->msg);
 }
 
 void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,

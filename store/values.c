@@ -203,6 +203,14 @@ void store_value_remove(struct store_values *t, struct store_channel *c)
     dun_free(v);
 }
 
+void store_value_replace(struct store_values *t, const struct store_channel *c,
+                         struct store_msg *clone)
+{
+    struct store_value *v = find_value(t, c);
+    DUN_ASSERT(v != NULL && v->msg->seq == clone->seq);
+    v->msg = clone;
+}
+
 struct store_channel *store_values_expired(const struct store_values *t, uint64_t now_ms)
 {
     for (const struct store_lane *lane = t->lanes; lane != NULL; lane = lane->next) {

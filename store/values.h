@@ -54,6 +54,9 @@ void store_value_set(struct store_values *t, struct store_channel *c, struct sto
 void store_value_charge(struct store_values *t, const struct store_channel *c,
                         struct session_user *user);
 void store_value_remove(struct store_values *t, struct store_channel *c); /* if it has one */
+/* Puts @clone in the place of the value of @c. The caller exchanges the references. */
+void store_value_replace(struct store_values *t, const struct store_channel *c,
+                         struct store_msg *clone);
 /* The next channel whose value has reached the end of its lifetime, or NULL. */
 struct store_channel *store_values_expired(const struct store_values *t, uint64_t now_ms);
 /* Whether the value of @c has reached the end of its lifetime, and waits for its deletion (deletion.h). */

@@ -35,6 +35,8 @@ void backlogs_left_history(struct backlogs *all, const struct store_channel *c,
                            const struct store_msg *m);
 /* Call it before a refill puts the message of @e, from backlogs_messages(), back into the history. */
 void backlogs_return_to_history(struct backlogs *all, uint8_t ns, struct msg_entry *e);
+/* Puts @clone in the place of the message of @e, from backlogs_messages(). The caller exchanges the references. */
+void backlogs_replace(struct backlogs *all, struct msg_entry *e, struct store_msg *clone);
 /* Removes the messages of @channel that have left its history. */
 void backlogs_purge(struct backlogs *all, struct dun_slice channel);
 

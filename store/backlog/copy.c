@@ -31,7 +31,7 @@ bool backlogs_take_old(struct backlogs *all, const struct store_old_msg *old, bo
     for (uint32_t i = 0; i < count; i++) {
         struct backlog *b = all->matches[i];
         if (old->seq <= backlog_low(b) || backlog_has(b, old->seq)) continue;
-        if (keeps && m == NULL) m = copy = store_old_msg_copy(old, index);
+        if (keeps && m == NULL) m = copy = store_old_msg_copy(old);
         if (keeps)
             backlog_add(all, b, index, m);
         else

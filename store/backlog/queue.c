@@ -253,6 +253,18 @@ void backlogs_return_to_history(struct backlogs *all, uint8_t ns, struct msg_ent
     set_standing(all, ns, e, BACKLOG_IN_HISTORY);
 }
 
+void backlogs_replace(struct backlogs *all, struct msg_entry *e, struct store_msg *clone)
+{
+    for (uint32_t i = backlog_match(all, store_msg_origin(clone)); i-- > 0;)
+        if (backlog_has(all->matches[i], clone->seq))
+            msg_set_find(&all->matches[i]->queue->msgs, clone->seq)->msg = clone;
+    if (e->standing != BACKLOG_IN_HISTORY) {
+        dun_list_insert_after(&e->msg->fifo, &clone->fifo);
+        dun_list_remove(&e->msg->fifo);
+    }
+    e->msg = clone;
+}
+
 /* ---- what is owed no more ---- */
 
 bool backlogs_can_release(const struct backlogs *all)

@@ -1,7 +1,6 @@
 /* store/retention/retention.c: see the header. */
 #include "store/retention/retention.h"
 
-#include "base/arena.h"
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
 #include "store/deletion.h"
@@ -108,11 +107,9 @@ void store_retention_add(const struct store *s, struct store_group *g, struct st
         if (h->cuts[cut] == NULL) h->cuts[cut] = m;
 }
 
-struct store_msg *store_old_msg_copy(const struct store_old_msg *old, uint8_t ns)
+struct store_msg *store_old_msg_copy(const struct store_old_msg *old)
 {
-    dun_arena_choose(ns + 1U);
     struct store_msg *m = store_msg_create(old->channel, old->payload, NULL);
-    dun_arena_choose(0);
     m->seq = old->seq;
     m->prev_seq = old->prev_seq;
     m->epoch = old->epoch;
@@ -143,7 +140,7 @@ bool store_retention_add_oldest(const struct store *s, struct store_group *g,
         c->evicted = wanted;
         return false;
     }
-    struct store_msg *m = owed != NULL ? store_msg_ref(owed->msg) : store_old_msg_copy(old, c->ns);
+    struct store_msg *m = owed != NULL ? store_msg_ref(owed->msg) : store_old_msg_copy(old);
     if (owed != NULL) backlogs_return_to_history(g->backlogs, c->ns, owed);
     store_share_leave(g, c);
     store_channel_push_oldest(c, m);

@@ -27,8 +27,8 @@ struct store_old_msg {
     bool in_tree;
 };
 
-/* Returns a message like @old for the namespace @ns, with one reference. */
-struct store_msg *store_old_msg_copy(const struct store_old_msg *old, uint8_t ns);
+/* Returns a message like @old, with one reference. */
+struct store_msg *store_old_msg_copy(const struct store_old_msg *old);
 /* Returns false if @m, which has the offset of @old, is another message. Only a faulty peer sends such. */
 bool store_old_msg_is(const struct store_old_msg *old, const struct store_msg *m);
 /* Keeps a copy of @old, which comes just before the oldest message of @c. In the namespace's list it

@@ -1,6 +1,7 @@
 /* store/retention/trim.c: removes the messages that their namespace no longer asks for; see store_trim(). */
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
+#include "store/defrag.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
 
@@ -143,4 +144,5 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
     store_evict(s);
     for (int batch = 0; batch < OWED_BATCHES_MAX && s->handing_over; batch++)
         store_evict(s);
+    store_defrag_tick(s, group);
 }

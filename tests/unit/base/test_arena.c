@@ -51,26 +51,25 @@ static void one_thread_reuses_the_holes_that_another_left(void **state)
     pthread_t other;
     assert_int_equal(pthread_create(&other, NULL, fill_blocks, NULL), 0);
     assert_int_equal(pthread_join(other, NULL), 0);
-    size_t beyond = 0;
+    size_t elsewhere = 0;
     for (size_t i = 0; i < COUNT; i += 2) {
+        uintptr_t hole = (uintptr_t)blocks[i];
         dun_arena_free(blocks[i]);
         blocks[i] = new_block(DUN_ARENA_MESSAGES, SMALL);
-        beyond += blocks[i] > blocks[COUNT - 1];
+        elsewhere += (uintptr_t)blocks[i] != hole;
     }
-    assert_in_range(beyond, 0, COUNT / 10);
+    assert_in_range(elsewhere, 0, COUNT / 10);
     for (size_t i = 0; i < COUNT; i++)
         dun_arena_free(blocks[i]);
 }
 
-static void tables_and_other_owners_keep_no_pages_resident(void **state)
+static void other_kinds_keep_no_pages_resident(void **state)
 {
     (void)state;
     static char *tables[COUNT];
     for (size_t i = 0; i < COUNT; i++) {
         blocks[i] = new_block(DUN_ARENA_MESSAGES, SMALL);
-        dun_arena_choose(i % 2);
-        tables[i] = new_block(i % 2 == 0 ? DUN_ARENA_TABLES : DUN_ARENA_MESSAGES, 1);
-        dun_arena_choose(0);
+        tables[i] = new_block(i % 2 == 0 ? DUN_ARENA_TABLES : DUN_ARENA_SMALL, 1);
     }
     for (size_t i = 0; i < COUNT; i++)
         dun_arena_free(blocks[i * 7919 % COUNT]);
@@ -160,21 +159,19 @@ static void a_lone_freed_block_serves_the_next_of_its_size(void **state)
 {
     (void)state;
     void *at[100];
-    dun_arena_choose(9);
     for (size_t i = 0; i < 100; i++)
         at[i] = dun_arena_alloc(DUN_ARENA_MESSAGES, 300);
     dun_arena_free(at[50]);
     assert_ptr_equal(dun_arena_alloc(DUN_ARENA_MESSAGES, 300), at[50]);
     for (size_t i = 0; i < 100; i++)
         dun_arena_free(at[i]);
-    dun_arena_choose(0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_thread_reuses_the_holes_that_another_left),
-        cmocka_unit_test(tables_and_other_owners_keep_no_pages_resident),
+        cmocka_unit_test(other_kinds_keep_no_pages_resident),
         cmocka_unit_test(new_blocks_do_not_scatter_among_evicted_ones),
         cmocka_unit_test(a_lone_freed_block_serves_the_next_of_its_size),
         cmocka_unit_test(blocks_keep_their_bytes_in_and_out_of_the_arena),
