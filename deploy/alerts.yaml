@@ -121,7 +121,7 @@ groups:
       # These may be intended.
       - alert: DunlinAdvice
         expr: >-
-          max by (code, peer) (dunlin_finding{code=~"few_voters|drained|restart_needed|not_upgraded"}) == 1
+          max by (code, peer) (dunlin_finding{code=~"few_voters|drained|restart_needed|owed_expired|not_upgraded"}) == 1
         for: 1h
         labels: {severity: info}
         annotations:
@@ -180,6 +180,14 @@ groups:
             Look for a host that stalls (processor, swap, steal time) and for a slow network between the peers.
           runbook: docs/run/troubleshooting.md#publishers-get-errors
 
+      - alert: DunlinOwedLost
+        expr: max by (code) (dunlin_finding{code="owed_lost"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: MQTT sessions have lost messages for lack of memory.
+          description: "`dunlin sessions usage` names the largest backlogs. Remove abandoned sessions, or add memory."
+          runbook: docs/run/troubleshooting.md#mqtt-sessions-lose-messages
+
       - alert: DunlinValuesFull
         expr: max by (code, peer) (dunlin_finding{code="values_full"}) == 1
         for: 1m
@@ -187,7 +195,8 @@ groups:
         annotations:
           summary: "Last values and MQTT sessions take over 90 % of store.state_memory at {{ $labels.peer }}."
           description: >-
-            At 100 %, new values and persistent sessions are refused. Raise store.state_memory, or delete some of them.
+            From 100 %, new values and persistent sessions are refused, first those of the users that
+            `dunlin sessions usage` names. Raise store.state_memory, or delete some of them.
           runbook: docs/run/troubleshooting.md#publishers-get-errors
 
       - alert: DunlinTreeFull

@@ -213,12 +213,28 @@ void ask_info(struct ask *asks, uint32_t count, const char *api_key)
     ask_once(asks, count, info, on_info);
 }
 
+static void on_usage(void *ctx, const struct client_http_result *r)
+{
+    struct ask *a = ctx;
+    if (is_object(r)) json_strip_newlines(&a->usage, r->body);
+}
+
+void ask_usage(struct ask *a, const char *api_key)
+{
+    const struct client_http_options usage = {.method = "POST",
+                                              .path = "/api/sessions_usage",
+                                              .body = dun_slice_str("{}"),
+                                              .api_key = api_key};
+    if (a->info_code == 200) ask_once(a, 1, usage, on_usage);
+}
+
 void ask_free(struct ask *asks, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         dun_buf_deinit(&asks[i].status);
         dun_buf_deinit(&asks[i].readyz);
         dun_buf_deinit(&asks[i].info);
+        dun_buf_deinit(&asks[i].usage);
     }
     dun_free(asks);
 }

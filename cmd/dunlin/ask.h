@@ -12,7 +12,7 @@ struct ask {
     bool answered;                      /* /status did */
     bool too_old;                       /* /status has no verdict, so it counts as unanswered */
     struct dun_buf status;              /* has a list of voters, and a verdict */
-    struct dun_buf readyz, info;
+    struct dun_buf readyz, info, usage;
     int readyz_code, info_code;   /* HTTP status; 0: no response */
     char why[2 * CLIENT_WHY_MAX]; /* /status has not answered */
 
@@ -31,6 +31,8 @@ struct ask *ask_local(void);
 
 /* Adds `info`, from the client port of each server. @api_key may be NULL. */
 void ask_info(struct ask *asks, uint32_t count, const char *api_key);
+/* Adds `usage`, the response to sessions_usage, if the key allows it. Call ask_info() first. */
+void ask_usage(struct ask *a, const char *api_key);
 
 void ask_free(struct ask *asks, uint32_t count);
 

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
+#include "cmd/dunlin/usage.h"
 #include "transport/codec/json_obj.h"
 
 #include <inttypes.h>
@@ -64,10 +65,30 @@ static void add_session(struct table *t, struct dun_slice session)
     table_add_names(t, field_items(session, "filters"), field_number(session, "num_filters"));
 }
 
+#define COLUMNS "USER CLIENT_ID PEER OFFLINE EXPIRY WILL FILTERS"
+
+/* @sessions is a JSON array. New columns go last, because scripts count them. */
+static void print_table(struct dun_slice sessions, bool with_lag)
+{
+    struct dun_buf text = {0};
+    struct json_iter it;
+    if (json_array(sessions, &it) != DUN_OK) return;
+    struct table table = table_begin(with_lag ? COLUMNS " OWED BEHIND" : COLUMNS);
+    for (struct json_member m; json_next_item(&it, &m);) {
+        add_session(&table, m.value);
+        if (!with_lag) continue;
+        table_add(&table, field(m.value, "owed"));
+        add_duration(&table, m.value, "behind_s");
+    }
+    table_end(&table, &text);
+    print_and_clear(&text);
+}
+
 static int list_sessions(struct sessions_tool *t)
 {
-    struct dun_buf body = {0}, result = {0}, text = {0};
-    struct table table = table_begin("USER CLIENT_ID PEER OFFLINE EXPIRY WILL FILTERS");
+    struct dun_buf body = {0}, result = {0}, all = {0};
+    struct json_arr rows = json_arr_begin(&all);
+    bool any_lags = false;
     struct dun_slice cursor = {0};
     int status;
     do {
@@ -82,17 +103,40 @@ static int list_sessions(struct sessions_tool *t)
         if (status != EXIT_FINE) break;
         struct json_iter it = field_items(dun_buf_view(&result), "sessions");
         for (struct json_member m; json_next_item(&it, &m); t->count++) {
-            if (t->server.json)
+            if (t->server.json) {
                 print_json(m.value);
-            else
-                add_session(&table, m.value);
+                continue;
+            }
+            json_arr_next(&rows);
+            dun_buf_slice(&all, m.value);
+            any_lags |= field_u64(m.value, "owed") != 0;
         }
         cursor = field(dun_buf_view(&result), "cursor");
     } while (cursor.len != 0 && t->count < t->count_max && !ferror(stdout));
-    table_end(&table, &text);
-    if (t->server.json || (status != EXIT_FINE && t->count == 0)) text.len = 0;
-    print_and_clear(&text);
+    json_arr_end(&rows);
+    if (!t->server.json && (status == EXIT_FINE || t->count != 0))
+        print_table(dun_buf_view(&all), any_lags);
+    dun_buf_deinit(&all);
     dun_buf_deinit(&body);
+    dun_buf_deinit(&result);
+    return status;
+}
+
+static int show_usage(const struct sessions_tool *t)
+{
+    struct dun_buf result = {0};
+    if (t->user != NULL || t->client != NULL || t->offline_s != ANY_AGE || t->count_max != 0 ||
+        t->dry_run)
+        return args_fail(EXIT_USAGE, "sessions: usage takes no options that select sessions");
+    struct server_api_call call = {
+        .command = "sessions", .method = "sessions_usage", .body = dun_slice_str("{}")};
+    int status = server_api_call(&t->server, &call, &result);
+    if (status == EXIT_FINE && t->server.json) {
+        print_json(dun_buf_view(&result));
+    } else if (status == EXIT_FINE) {
+        usage_print_backlogs(dun_buf_view(&result));
+        usage_print_users(dun_buf_view(&result));
+    }
     dun_buf_deinit(&result);
     return status;
 }
@@ -183,14 +227,16 @@ int dunlin_sessions(int argc, char **argv)
          &t.dry_run, 0, 0},
         {"count", OPT_NUMBER, "N", "list at most N sessions", &t.count_max, 1, UINT64_MAX / 2}};
     const struct args args = {
-        .usage = "sessions list|remove [OPTION]...",
+        .usage = "sessions list|usage|remove [OPTION]...",
         .summary = "Lists or removes the sessions of MQTT clients.\n"
                    "list needs a voter as its server. With --json it prints one object a line.\n"
+                   "usage shows a voter's largest backlogs, and the largest users of its state.\n"
                    "remove needs --client, and --user unless the client is anonymous. It closes\n"
                    "the session's connection, publishes its will, and drops its subscriptions.\n"
                    "With --user and --offline-for instead, it removes that user's absent sessions.",
         .more = "EXPIRY is for how long a session may be OFFLINE. A clean session has none; for\n"
-                "its filters, see dunlin connections. A removal is safe to repeat.\n\n"
+                "its filters, see dunlin connections. If messages wait, OWED counts them, and\n"
+                "BEHIND is the age of the oldest. A removal is safe to repeat.\n\n"
                 "  dunlin sessions list --user sensors\n"
                 "  dunlin sessions remove --user sensors --client kitchen\n"
                 "  dunlin sessions remove --user sensors --offline-for 24h --dry-run",
@@ -201,9 +247,10 @@ int dunlin_sessions(int argc, char **argv)
     struct args_parsed p;
     int status = EXIT_USAGE;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    if (strcmp(p.words[0], "usage") == 0) return show_usage(&t);
     bool removes = strcmp(p.words[0], "remove") == 0;
     if (!removes && strcmp(p.words[0], "list") != 0)
-        return args_fail(EXIT_USAGE, "sessions: \"%s\" is neither list nor remove", p.words[0]);
+        return args_fail(EXIT_USAGE, "sessions: \"%s\" is not list, usage or remove", p.words[0]);
     const char *misuse = find_misuse(&t, removes);
     if (misuse != NULL) return args_fail(EXIT_USAGE, "sessions: %s", misuse);
     bool is_anonymous = t.user != NULL && t.user[0] == '\0';

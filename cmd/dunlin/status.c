@@ -9,6 +9,7 @@
 #include "cmd/dunlin/can_stop.h"
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/table.h"
+#include "cmd/dunlin/usage.h"
 #include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"
 
@@ -18,6 +19,9 @@
 #include <uv.h>
 
 enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200 };
+enum {
+    STATE_SHOWN_PERCENT = 50
+}; /* from this share of store.state_memory on, its users are named */
 
 /* The voters, and after them the other peers. */
 struct peers {
@@ -178,13 +182,6 @@ static void print_table(const struct ask *a)
 
 /* ---- the namespaces ---- */
 
-static void append_size(struct dun_buf *line, const char *before, double bytes)
-{
-    bool small = bytes < (1 << 20);
-    dun_buf_printf(line, "%s%.1f %s", before, bytes / (small ? 1 << 10 : 1 << 20),
-                   small ? "KiB" : "MiB");
-}
-
 /* These are lines with a prefix, because a script would take the rows of a second table for peers. */
 static void print_namespaces(const struct ask *a)
 {
@@ -193,11 +190,11 @@ static void print_namespaces(const struct ask *a)
     for (struct json_member m; json_next_item(&it, &m);) {
         if (field_u64(m.value, "channels") == 0) continue;
         struct dun_buf line = {0};
-        char reach[DURATION_SIZE];
+        char reach[DURATION_SIZE], size[BYTES_SIZE];
         table_safe_text(&line, field(m.value, "namespace"));
-        append_size(&line, " takes ", field_number(m.value, "bytes"));
+        dun_buf_printf(&line, " takes %s", table_bytes(m.value, "bytes", size));
         if (field_u64(m.value, "bytes_max") != 0)
-            append_size(&line, " of ", field_number(m.value, "bytes_max"));
+            dun_buf_printf(&line, " of %s", table_bytes(m.value, "bytes_max", size));
         dun_buf_str(&line, " at ");
         table_safe_text(&line, field_text(status, "name"));
         if (field_u64(m.value, "messages") != 0)
@@ -218,6 +215,49 @@ static const struct ask *with_history(const struct ask *asks, uint32_t count,
             dun_slice_is(role_of(dun_buf_view(&a->status)), "voter"))
             return a;
     return best;
+}
+
+/* ---- backlogs, and the users of the state ---- */
+
+/* Returns the first report of a peer that keeps owed messages, or has lately lost some. */
+static struct dun_slice find_owing_report(const struct ask *a)
+{
+    struct peers it = peers_of(a);
+    for (struct dun_slice peer; next_peer(&it, &peer);)
+        if (field(field(peer, "report"), "owed").len != 0) return field(peer, "report");
+    return dun_slice("", 0);
+}
+
+static bool has_much_state(const struct ask *a)
+{
+    return field_u64(dun_buf_view(&a->status), "state_percent") >= STATE_SHOWN_PERCENT;
+}
+
+/* /status needs no key, so the names of filters and users come from the API. */
+static void ask_api(struct ask *asks, uint32_t count, const struct ask *best,
+                    const struct args_server *s)
+{
+    bool asks_all = s->json || s->api_key != NULL;
+    if (asks_all) ask_info(asks, count, s->api_key);
+    if (best == NULL || !best->answered) return;
+    struct ask *voter = &asks[with_history(asks, count, best) - asks];
+    if (find_owing_report(voter).len == 0 && !has_much_state(voter)) return;
+    if (!asks_all) ask_info(voter, 1, NULL);
+    ask_usage(voter, s->api_key);
+}
+
+static void print_usage(const struct ask *a)
+{
+    char size[BYTES_SIZE];
+    struct dun_slice usage = field(dun_buf_view(&a->usage), "result");
+    struct dun_slice owed = field(find_owing_report(a), "owed");
+    if (owed.len != 0 && usage.len != 0)
+        usage_print_backlogs(usage);
+    else if (field_u64(owed, "bytes") != 0)
+        printf("backlog: %s of messages wait for MQTT sessions; to see the filters, ask a voter "
+               "with an API key that may call sessions_usage\n",
+               table_bytes(owed, "bytes", size));
+    if (usage.len != 0 && has_much_state(a)) usage_print_users(usage);
 }
 
 /* ---- what is wrong ---- */
@@ -297,6 +337,7 @@ static void print_text(const struct ask *asks, uint32_t count, const struct ask 
         print_table(best);
         print_details(best);
         print_namespaces(with_history(asks, count, best));
+        print_usage(with_history(asks, count, best));
         cluster_notes(health, print_note, NULL);
     }
     for (uint32_t i = 0; i < count; i++)
@@ -317,6 +358,7 @@ static void print_json(const struct ask *asks, uint32_t count, bool whole, struc
         json_obj_bool_always(&o, "ready", is_ready(a));
         json_obj_raw(&o, "readyz", dun_buf_view(&a->readyz));
         json_obj_raw(&o, "info", dun_buf_view(&a->info));
+        json_obj_raw(&o, "sessions_usage", field(dun_buf_view(&a->usage), "result"));
         json_obj_raw(&o, "status", dun_buf_view(&a->status));
         if (!a->answered) json_obj_text(&o, "error", dun_slice_str(a->why));
         json_obj_end(&o);
@@ -377,7 +419,7 @@ static int report(struct ask *asks, uint32_t count, const struct args_server *s,
         if (a->too_old) return args_fail(EXIT_UNAVAILABLE, "status: %s", a->why);
     const struct ask *best = best_of(asks, count);
     bool whole = best != NULL && says_whole(best);
-    if (s->json || s->api_key != NULL) ask_info(asks, count, s->api_key);
+    ask_api(asks, count, best, s);
     for (uint32_t i = 0; i < count; i++) {
         const struct ask *a = &asks[i];
         if (!a->answered && !says_whole(a)) whole = false;
@@ -436,7 +478,7 @@ int dunlin_status(int argc, char **argv)
             "--fail-on, which exits with 69 if no admin port responds:\n\n"
             "  dunlin status --fail-on warning\n\n"
             "With --json each server also has its /readyz and its /api/info. Only the latter\n"
-            "needs the API key.",
+            "needs the API key, as do the names of the largest backlogs and users.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
     };

@@ -11,6 +11,15 @@
 
 enum { WIDTH_MAX = 48 /* one long cell does not widen all rows */ };
 
+const char *table_bytes(struct dun_slice object, const char *name, char text[BYTES_SIZE])
+{
+    double bytes = field_number(object, name);
+    bool small = bytes < (1 << 20);
+    (void)snprintf(text, BYTES_SIZE, "%.1f %s", bytes / (small ? 1 << 10 : 1 << 20),
+                   small ? "KiB" : "MiB");
+    return text;
+}
+
 void print_json_line(struct json_obj *o)
 {
     json_obj_end(o);

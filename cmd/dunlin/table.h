@@ -9,13 +9,15 @@
 /* Appends @json, with the control characters that JSON allows raw as escapes. */
 void table_safe_text(struct dun_buf *out, struct dun_slice json);
 
-enum { PROSE_SIZE = 1024, DURATION_SIZE = 48 };
+enum { PROSE_SIZE = 1024, DURATION_SIZE = 48, BYTES_SIZE = 32 };
 
 /* Writes the string @name of @object as a person reads it: only control characters stay escaped.
  * Returns @out, which is empty if there is no such string. */
 const char *table_prose(struct dun_slice object, const char *name, char out[PROSE_SIZE]);
 /* Writes @s seconds, rounded down to their two largest units, as in "3d4h". Returns @text. */
 const char *table_duration(uint64_t s, char text[DURATION_SIZE]);
+/* Writes the number @name of @object in KiB or MiB. Returns @text. */
+const char *table_bytes(struct dun_slice object, const char *name, char text[BYTES_SIZE]);
 
 /* Ends @o, prints its buffer as one line, and frees the buffer. */
 void print_json_line(struct json_obj *o);

@@ -47,8 +47,21 @@ static bool is_selected(const struct session_list *list, const struct session_re
            (list->client.len == 0 || dun_slice_eq(key.client, list->client));
 }
 
+enum { LAG_VISITS = 15 }; /* what it costs to count in a backlog, which may be long */
+
+/* Returns its cost in visits. */
+static uint32_t add_lag(struct session_view *v, const struct session_sub *sub, uint64_t now_ms)
+{
+    struct backlog_lag lag =
+        backlog_claim_lag(sub->share != NULL ? &sub->share->claim : &sub->claim);
+    v->owed += lag.messages;
+    if (lag.messages != 0 && now_ms > lag.oldest_ms + v->behind_ms)
+        v->behind_ms = now_ms - lag.oldest_ms;
+    return lag.messages != 0 ? LAG_VISITS : 1;
+}
+
 static bool visit_record(const struct store_group *g, const struct session_record *r,
-                         session_visit_fn visit, void *ctx)
+                         uint32_t *visits, session_visit_fn visit, void *ctx)
 {
     struct session_key key = session_key_of(r);
     struct session_view v = {.user = key.user,
@@ -60,6 +73,8 @@ static bool visit_record(const struct store_group *g, const struct session_recor
         v.offline_ms = offline_ms(r->state, store_group_now(g));
         v.expiry_s = r->state->expiry_s;
         v.filter_count = r->state->sub_count;
+        for (uint32_t i = 0; i < v.filter_count; i++)
+            *visits += add_lag(&v, r->state->subs[i], store_group_now(g));
     }
     return visit(ctx, &v);
 }
@@ -69,20 +84,21 @@ uint64_t session_list_read(const struct store *s, uint32_t group, const struct s
 {
     const struct store_group *g = &s->groups[group];
     const struct session_table *t = g->sessions;
+    uint32_t visits = 0;
     if (t == NULL || t->by_conn.count == 0) return 0;
     if (session_list_is_lookup(list)) {
         const struct session_record *r =
             session_find(t, (struct session_key){list->root, list->user, list->client});
         if (r != NULL && is_selected(list, r, store_group_now(g)))
-            (void)visit_record(g, r, visit, ctx);
+            (void)visit_record(g, r, &visits, visit, ctx);
         return 0;
     }
     uint64_t from = list->from;
     bool wants_more = true;
-    for (uint32_t visits = 0; wants_more && visits < SESSION_LIST_VISITS_MAX; visits++) {
+    for (; wants_more && visits < SESSION_LIST_VISITS_MAX; visits++) {
         const struct session_record *r = next_record(&t->by_conn, &from);
         if (r != NULL && is_selected(list, r, store_group_now(g)))
-            wants_more = visit_record(g, r, visit, ctx);
+            wants_more = visit_record(g, r, &visits, visit, ctx);
         if (from == 0) break;
     }
     return from;

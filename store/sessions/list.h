@@ -9,7 +9,7 @@
 #include "store/sessions/command.h"
 #include "store/store.h"
 
-enum { SESSION_LIST_VISITS_MAX = 16384 /* records and empty buckets, in one page */ };
+enum { SESSION_LIST_VISITS_MAX = 16384 /* records, filters and empty buckets, in one page */ };
 
 struct session_list {
     struct dun_slice root;   /* "@NAME:" */
@@ -27,6 +27,8 @@ struct session_view {
     uint64_t offline_ms; /* by the group's clock, if it has no connection */
     uint32_t expiry_s;   /* 0: it ends with its connection */
     uint32_t filter_count;
+    uint64_t owed;      /* messages that wait for it or its shares, once for each filter */
+    uint64_t behind_ms; /* the age of the oldest of them */
     bool has_will;
     const struct session_record *record;
 };

@@ -17,6 +17,7 @@ struct peer_facts {
     struct dun_slice ready; /* the report's word replaces that of the gossip */
     /* The members of the report with these names. */
     struct dun_slice code, reason, clients, edge, figures, disk, kafka, mqtt, of_edges;
+    struct dun_slice owed, state_refuses;
     struct dun_slice two_clusters, other_cluster, file_differs, file_lacks_voters;
     struct dun_slice skew_ms, skew_peer, history_kept_s, state_percent, certificate_left_s;
     struct dun_slice voters_wanted, edge_required, credentials_differ, reload_refused, drained;

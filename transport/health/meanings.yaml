@@ -72,11 +72,15 @@
   meaning: >-
     MQTT is configured, but its clients cannot connect until you run [`dunlin cluster upgrade`](../run/upgrading.md).
     Peers of an earlier release report this code for a namespace that needs the upgrade.
+- code: owed_lost
+  meaning: >-
+    For lack of memory, a voter has dropped messages that [MQTT sessions were
+    owed](../run/troubleshooting.md#mqtt-sessions-lose-messages). The finding ends 10 minutes after the last loss.
 - code: values_full
   meaning: >-
     [Last values](../build/last-values.md#limits) and MQTT sessions take 90 % or more of `store.state_memory` at a voter.
-    At 100 %, new last values and new persistent sessions are refused. [`dunlin sessions`](tool.md#sessions) lists and
-    removes sessions.
+    From 100 %, new last values and persistent sessions are refused: those of the largest users first, or everyone's if
+    you have set that key. [`dunlin sessions`](tool.md#sessions) names the largest users, and removes sessions.
 - code: tree_full
   meaning: A tree has three quarters or more of the [channels that it can hold](limits.md#a-full-tree).
 - code: keeps_less
@@ -131,6 +135,10 @@
   meaning: A peer was [drained](../run/operations.md#drain-a-peer), and takes no clients.
 - code: restart_needed
   meaning: A peer's configuration has [changes that need a restart](../run/configuration.md#changing-a-running-peer).
+- code: owed_expired
+  meaning: >-
+    Like `owed_lost`, but the messages had passed `history_ttl`, or a `history_size` that you have set. That may be
+    intended, for devices that never return.
 - code: not_upgraded
   meaning: >-
     The cluster still uses the data formats of an earlier release, until you run [`dunlin cluster

@@ -208,17 +208,50 @@ static void judge_sources(const struct peer_facts *p, struct findings *all)
     else if (failing)
         facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot use Kafka (%.*s)", TEXT(p->name),
                    TEXT(why));
+}
+
+static void judge_owed(const struct peer_facts *p, struct findings *all)
+{
+    static const struct {
+        const char *setting;
+        enum finding_code code;
+    } causes[] = {{"max_memory", FINDING_OWED_LOST},
+                  {"history_size", FINDING_OWED_EXPIRED},
+                  {"history_ttl", FINDING_OWED_EXPIRED}};
+    for (size_t i = 0; i < DUN_COUNT(causes); i++) {
+        unsigned long long lost = field_u64(field(p->owed, "lost"), causes[i].setting);
+        if (lost == 0) continue;
+        facts_note(all, causes[i].code, p,
+                   "%.*s has dropped %llu message%s that MQTT sessions were owed, because of %s",
+                   TEXT(p->name), lost, lost == 1 ? "" : "s", causes[i].setting);
+        if (causes[i].code == FINDING_OWED_EXPIRED) break; /* a peer has each finding only once */
+    }
+}
+
+/* Many small users can pass 100 % unrefused. Release 0.4.0 refuses all there, and does not say so. */
+static const char *describe_refusals(const struct peer_facts *p, bool has_sessions)
+{
+    if (facts_number(p->state_percent) < 100 || dun_slice_is(p->state_refuses, "false")) return "";
+    return has_sessions && p->state_refuses.len != 0
+               ? ", so new ones are refused, at least those of the largest user"
+               : ", so new ones are refused";
+}
+
+static void judge_state(const struct peer_facts *p, struct findings *all)
+{
     int64_t percent = facts_number(p->state_percent);
     if (percent < STATE_FULL_PERCENT) return;
     bool has_sessions = field_u64(p->mqtt, "sessions") > 0;
-    struct finding *found = facts_note(
-        all, FINDING_VALUES_FULL, p, "last values%s take %lld %% of store.state_memory at %.*s%s",
-        has_sessions ? " and MQTT sessions" : "", (long long)percent, TEXT(p->name),
-        percent >= 100 ? ", so new ones are refused" : "");
+    struct finding *found = facts_note(all, FINDING_VALUES_FULL, p,
+                                       "last values%s take %lld %% of store.state_memory at %.*s%s",
+                                       has_sessions ? " and MQTT sessions" : "", (long long)percent,
+                                       TEXT(p->name), describe_refusals(p, has_sessions));
     if (found != NULL && has_sessions)
         dun_buf_str(&found->remedy,
-                    "raise store.state_memory, delete values with `dunlin values remove`, or "
-                    "remove unused sessions with `dunlin sessions remove`");
+                    "raise store.state_memory if it is set and else store.max_memory, delete "
+                    "values with `dunlin values remove`, or "
+                    "remove unused sessions with `dunlin sessions remove`; `dunlin sessions usage` "
+                    "names the largest users");
 }
 
 static void append_namespace(struct dun_buf *text, struct dun_slice object)
@@ -470,6 +503,8 @@ void judge_peers(const struct facts *f, struct health *v)
         judge_disk(p, &v->findings);
         judge_cpu(p, &v->findings);
         judge_sources(p, &v->findings);
+        judge_owed(p, &v->findings);
+        judge_state(p, &v->findings);
         judge_shortage(p, &v->findings);
         judge_retention(f, p, &v->findings);
         judge_tree(p, &v->findings);

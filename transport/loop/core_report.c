@@ -112,16 +112,18 @@ static void add_totals(struct node_status *to, const struct node_status *n)
     to->ops_committed += n->ops_committed;
 }
 
-static void warn_of_full_values(struct core_report *r, const struct store_stats *st)
+static void warn_of_full_values(struct core_report *r, const struct hub_status *status)
 {
-    if (st->state_bytes < st->state_bytes_max ||
+    const struct store_stats *st = &status->store;
+    if (!hub_state_refuses(status) ||
         !dun_log_due(&r->values_log, dun_clock_mono_ms(), SHORT_AGAIN_MS))
         return;
     dun_log(r->l->config.log, DUN_LOG_WARN,
             "values_full name=%s values=%llu why=\"publishes that would add or enlarge a last "
-            "value are refused\" "
+            "value are refused%s\" "
             "remedy=\"raise store.state_memory, or delete values with `dunlin values remove`%s\"",
             r->nc->name, (unsigned long long)st->values,
+            st->sessions != 0 ? " for the users that `dunlin sessions usage` marks" : "",
             st->sessions != 0 ? ", or MQTT sessions with `dunlin sessions remove`" : "");
 }
 
@@ -209,7 +211,9 @@ static void publish_status(struct core_report *r, const struct node *node,
     if (stopping) st.node.code = "draining";
     store_stats(l->store, &st.store);
     store_usage(l->store, &st.usage);
-    warn_of_full_values(r, &st.store);
+    store_backlogs(l->store, &st.backlogs);
+    store_state_largest_users(l->store, &st.state_users);
+    warn_of_full_values(r, &st);
     fill_cpu(r, n, &st.cpu_short);
     fill_leads(node, &st);
     fill_links(&l->link, &st.links);
@@ -221,6 +225,7 @@ static void publish_status(struct core_report *r, const struct node *node,
     fill_addrs(r->nc, &st.addrs);
     fill_admin(l, st.addrs.gossip, st.addrs.admin);
     r->status_ms = dun_clock_mono_ms();
+    core_owed_look(&r->owed, &st, r->status_ms, r->nc->name, l->config.log);
     core_shortage_look(&r->shortage, &st, r->status_ms, r->nc->name, l->config.log);
     st.shortage = r->shortage.now;
     st.history_short = st.shortage.count != 0;

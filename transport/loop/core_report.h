@@ -23,6 +23,7 @@
 
 #include "transport/loop/core_absence.h"
 #include "transport/loop/core_change.h"
+#include "transport/loop/core_owed.h"
 #include "transport/loop/core_shortage.h"
 #include "transport/loop/core_traffic.h"
 #include "transport/loop/loop.h"
@@ -35,6 +36,7 @@ struct core_report {
     const struct node_config *nc;
     struct core_traffic traffic;
     struct core_absence absence;
+    struct core_owed owed;
     struct core_shortage shortage;
     struct core_change_log voters_log;
     struct node_status past; /* totals of earlier nodes: counters never go back */

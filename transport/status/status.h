@@ -3,6 +3,8 @@
 #define DUN_TRANSPORT_STATUS_STATUS_H
 
 #include "cluster/node.h"
+#include "store/backlog/report.h"
+#include "store/state_memory.h"
 #include "transport/status/counters.h"
 #include "transport/status/drain.h"
 #include "transport/status/member.h"
@@ -102,6 +104,10 @@ struct hub_status {
     bool leads[DUN_GROUPS_MAX]; /* this peer is the group's primary */
     struct store_stats store;
     struct store_usage usage;
+    /* Filters and users are named only to callers with an API key, as channels and clients are. */
+    struct store_backlogs backlogs;
+    struct store_state_users state_users;
+    uint64_t owed_lost[STORE_LOSS_CAUSES]; /* lately; see loop/core_owed.h */
     struct hub_shortage shortage;
     struct hub_cpu cpu_short;
     struct hub_links links;
@@ -127,6 +133,21 @@ struct hub_status {
     struct hub_worker workers[HUB_WORKERS_MAX];
     uint32_t worker_count;
 };
+
+/* Returns the setting that has made the store give up an owed message. */
+static inline const char *hub_loss_cause(enum store_loss_cause cause)
+{
+    static const char *const settings[STORE_LOSS_CAUSES] = {[STORE_LOSS_MEMORY] = "max_memory",
+                                                            [STORE_LOSS_TTL] = "history_ttl",
+                                                            [STORE_LOSS_SIZE] = "history_size"};
+    return settings[cause];
+}
+
+/* Is any user's state refused room to grow? The largest user is refused first. */
+static inline bool hub_state_refuses(const struct hub_status *st)
+{
+    return st->state_users.count != 0 && st->state_users.at[0].is_refused;
+}
 
 /* Does the peer @name reach the others through a voter? While it changes roles, it is its own. */
 static inline bool hub_uses_voter(const struct edge_status *edge, const char *name)

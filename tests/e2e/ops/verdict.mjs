@@ -12,7 +12,7 @@ import { throttle } from '../lib/cpu_limit.mjs';
 import { diskCluster, setFault, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlinBench, dunlind, full } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
-import { planMqtt } from '../lib/mqtt.mjs';
+import { mqttClient, planMqtt, startMqtt } from '../lib/mqtt.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -132,6 +132,18 @@ provokes(['keeps_less'], async (sees) => {
   await cluster.start();
   assert.equal((await sees('keeps_less', n1, e1)).peer, 'n3');
 });
+
+for (const [code, tree] of [['owed_lost', { max_memory: '1MiB' }], ['owed_expired', { history_size: 5 }]])
+  provokes([code], async (sees) => {
+    const { all: [n1, e1] } = await startMqtt({ peers: 1, edges: 1, tree, extra: set('store.max_message_size=64KiB') });
+    const sleeper = await mqttClient(e1, { clean: false, properties: { sessionExpiryInterval: 3600 } });
+    await sleeper.subscribe('#', { qos: 1 });
+    await sleeper.disconnect();
+    const camera = await mqttClient(n1);
+    for (let i = 0; i < 40; i++) await camera.publish('picture', 'x'.repeat(50_000));
+    assert.match((await sees(code, n1, e1)).reason, new RegExp(`^n1 has dropped \\d+ .* because of ${Object.keys(tree)}$`));
+    assert.match((await tool([n1], 'status')).stdout, /^backlog: "#" last lost a message to /m);
+  });
 
 provokes(['values_full'], async (sees) => {
   const cluster = await startCluster({ edges: 1, extra: set('namespaces..last_value=true', 'store.state_memory=10KiB') });

@@ -209,9 +209,15 @@ static const struct prom_row metrics[] = {
      "new subscribers. Its limit is store.state_memory.",
      AT(store.state_bytes), PROM_ONE},
     {"store_state_bytes_max",
-     "The value of store.state_memory. When last values and MQTT sessions take this much memory, "
-     "whatever would enlarge them is refused.",
+     "The value of store.state_memory. Beyond it, the last values and MQTT sessions of large users "
+     "may not grow, or nobody's if that key is set.",
      AT(store.state_bytes_max), PROM_ONE},
+    {"owed_messages",
+     "Messages that this voter keeps because an MQTT session or share has not acknowledged them.",
+     AT(backlogs.messages), PROM_ONE},
+    {"owed_bytes",
+     "Memory that the owed messages take, including those that are still in the history.",
+     AT(backlogs.bytes), PROM_ONE},
     {"store_history_short",
      "1 while this peer drops messages from history before they expire, because it has reached "
      "store.max_memory.",

@@ -109,6 +109,22 @@ static void write_retention(struct json_obj *o, const struct hub_status *st)
     json_obj_u64(o, "groups_refilling", r->refilling);
 }
 
+static void write_owed(struct json_obj *report, const struct hub_status *st)
+{
+    bool has_lost = false;
+    for (enum store_loss_cause cause = 0; cause < STORE_LOSS_CAUSES; cause++)
+        has_lost |= st->owed_lost[cause] != 0;
+    if (st->backlogs.messages == 0 && !has_lost) return;
+    struct json_obj o = json_obj_object(report, "owed");
+    json_obj_u64_always(&o, "messages", st->backlogs.messages);
+    json_obj_u64_always(&o, "bytes", st->backlogs.bytes);
+    struct json_obj lost = json_obj_object(&o, "lost");
+    for (enum store_loss_cause cause = 0; cause < STORE_LOSS_CAUSES; cause++)
+        json_obj_u64(&lost, hub_loss_cause(cause), st->owed_lost[cause]);
+    json_obj_end(&lost);
+    json_obj_end(&o);
+}
+
 static void write_symptoms(struct json_obj *o, const struct hub_status *st)
 {
     if (st->node.skew_peer[0] != '\0') {
@@ -123,6 +139,9 @@ static void write_symptoms(struct json_obj *o, const struct hub_status *st)
     if (st->store.values != 0 || st->store.sessions != 0)
         json_obj_u64_always(o, "state_percent",
                             st->store.state_bytes * 100 / st->store.state_bytes_max);
+    if (st->store.state_bytes != 0 && st->store.state_bytes >= st->store.state_bytes_max)
+        json_obj_bool_always(o, "state_refuses", hub_state_refuses(st));
+    write_owed(o, st);
     json_obj_u64(o, "tree_channels", st->store.tree_channels);
     json_obj_text(o, "tree", dun_slice_str(st->store.tree));
 }

@@ -80,6 +80,48 @@ static const struct prom_row metrics[] = {
      "Messages of the namespace that were dropped early, for lack of memory.", AT(evicted),
      PROM_ONE}};
 
+static const struct prom_row backlog_metrics[] = {
+    {"backlog_bytes",
+     "Memory of the five largest backlogs, each of which holds the owed messages of one MQTT "
+     "filter. The label rank is 1 for the largest. The command dunlin sessions usage names them.",
+     PROM_AT(struct store_backlog, bytes), PROM_ONE},
+    {"backlog_messages", "Messages in each of the largest backlogs.",
+     PROM_AT(struct store_backlog, messages), PROM_ONE},
+    {"backlog_behind_seconds", "The age of the oldest message in each of the largest backlogs.",
+     PROM_AT(struct store_backlog, age_ms), PROM_MS}};
+
+/* The label is a rank, because clients choose the names: they have no bound, and /metrics has no key. */
+static void write_largest(struct prom *p, const struct hub_status *st)
+{
+    static const struct store_backlog none;
+    for (size_t row = 0; row < DUN_COUNT(backlog_metrics); row++) {
+        prom_family(p, backlog_metrics[row].name, backlog_metrics[row].help);
+        for (uint32_t i = 0; i < STORE_LARGEST_BACKLOGS; i++) {
+            prom_label_u64(p, "rank", i + 1);
+            prom_row_value(p, &backlog_metrics[row],
+                           i < st->backlogs.count ? &st->backlogs.largest[i] : &none);
+        }
+    }
+    prom_family(p, "state_user_bytes",
+                "Memory of the sessions and last values of the ten largest users, by rank. The "
+                "values of no MQTT user count as one user.");
+    for (uint32_t i = 0; i < STORE_STATE_USERS_MAX; i++) {
+        prom_label_u64(p, "rank", i + 1);
+        prom_value(p, i < st->state_users.count ? st->state_users.at[i].bytes : 0, PROM_ONE);
+    }
+}
+
+static void write_losses(struct prom *p, const struct store_losses *losses)
+{
+    prom_family(p, "owed_lost_total",
+                "Owed messages that this voter has dropped, once for each backlog. The label cause "
+                "is max_memory, history_ttl or history_size.");
+    for (enum store_loss_cause cause = 0; cause < STORE_LOSS_CAUSES; cause++) {
+        prom_label(p, "cause", hub_loss_cause(cause));
+        prom_value(p, losses->count[cause], PROM_ONE);
+    }
+}
+
 void usage_write_metrics(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     struct prom p = {.b = b, .prefix = "dunlin_"};
@@ -94,4 +136,7 @@ void usage_write_metrics(const struct hub *h, const struct hub_status *st, struc
             prom_row_value(&p, &metrics[i], &row->use);
         }
     }
+    if (st->node.edge.cached) return;
+    write_largest(&p, st);
+    write_losses(&p, &st->backlogs.losses);
 }

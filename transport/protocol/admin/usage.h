@@ -1,4 +1,5 @@
 /* transport/protocol/admin/usage.h: each namespace's memory, and how far back its history reaches.
+ * The metrics also have the largest backlogs, and the largest users of the state.
  * These are the figures of this peer alone, because 64 namespaces would not fit into the report that
  * peers exchange. An edge has only those of the sources that it reads itself. */
 #ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_USAGE_H

@@ -473,6 +473,7 @@ static const struct method {
     {"sessions", api_sessions, READS},
     {"sessions_remove", api_sessions_remove, WRITES},
     {"sessions_prune", api_sessions_prune, WRITES},
+    {"sessions_usage", api_sessions_usage, READS},
 };
 
 static const struct method *find(struct dun_slice name)
@@ -505,7 +506,8 @@ void api_method_run(struct session *s, struct dun_slice name, struct dun_slice b
     if (m == NULL) {
         api_call_error(s, CMD_ERR_METHOD_NOT_FOUND, "no method has this name");
     } else if ((api_call(s)->scopes & api_method_scope(name)) == 0) {
-        session_bad_secret(s, COUNTER_BAD_KEYS);
+        /* `dunlin status` tries this method with any key, which must not look like an attack. */
+        if (m->run != api_sessions_usage) session_bad_secret(s, COUNTER_BAD_KEYS);
         api_call_error(s, CMD_ERR_PERMISSION_DENIED,
                        "api.scopes does not list this method for this key");
     } else if (!is_available(h, m)) {

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cluster/format.h"
+#include "store/pattern.h"
 #include "store/sessions/list.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
@@ -136,6 +137,9 @@ static void write_cursor(struct json_obj *result, uint64_t from)
 
 /* ---- listing ---- */
 
+static const char ask_a_voter[] =
+    "this peer is an edge, which has no table of sessions; ask a voter";
+
 struct listing {
     struct group_read read;
     struct session_list list;
@@ -174,6 +178,8 @@ static bool write_session(void *ctx, const struct session_view *v)
     else
         json_obj_u64_always(&o, "offline_s", v->offline_ms / 1000);
     json_obj_u64(&o, "expiry_s", v->expiry_s);
+    json_obj_u64(&o, "owed", v->owed);
+    if (v->owed != 0) json_obj_u64_always(&o, "behind_s", v->behind_ms / 1000);
     json_obj_bool_always(&o, "will", v->has_will);
     json_obj_u64_always(&o, "num_filters", v->filter_count);
     struct filter_list w = {.filters = json_obj_array(&o, "filters")};
@@ -220,9 +226,7 @@ dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusa
     if (e != DUN_OK) return e;
     if (q.limit > LIMIT_MAX)
         return refuse(why, CMD_ERR_BAD_REQUEST, "limit is over 1000; continue with the cursor");
-    if (!group_read_is_possible(s->hub))
-        return refuse(why, CMD_ERR_NOT_AVAILABLE,
-                      "this peer is an edge, which has no table of sessions; ask a voter");
+    if (!group_read_is_possible(s->hub)) return refuse(why, CMD_ERR_NOT_AVAILABLE, ask_a_voter);
 
     struct listing *l = dun_calloc(1, sizeof *l + q.user.len + q.client.len);
     l->read.read = write_page;
@@ -237,6 +241,72 @@ dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusa
                                     .from = q.from};
     if (api_call(s)->batch && !session_list_is_lookup(&l->list)) session_charge(s, WORK_TURN);
     group_read_ask(s, &l->read, l->list.root);
+    return DUN_OK;
+}
+
+/* ---- usage ---- */
+
+/* Writes the filter as its client gave it, without the tree's root. */
+static void write_backlog_filter(struct json_obj *o, const char *name)
+{
+    json_obj_text_always(o, "filter",
+                         as_text(dun_slice_str(name + pattern_root_len(dun_slice_str(name)))));
+}
+
+static void write_backlogs(struct json_obj *result, const struct store_backlogs *all)
+{
+    json_obj_u64_always(result, "owed_messages", all->messages);
+    json_obj_u64_always(result, "owed_bytes", all->bytes);
+    struct json_arr list = json_obj_array(result, "backlogs");
+    for (const struct store_backlog *b = all->largest; b < all->largest + all->count; b++) {
+        struct json_obj o = json_arr_object(&list);
+        write_backlog_filter(&o, b->filter);
+        json_obj_u64_always(&o, "messages", b->messages);
+        json_obj_u64_always(&o, "bytes", b->bytes);
+        json_obj_u64_always(&o, "behind_s", b->age_ms / 1000);
+        json_obj_u64_always(&o, "subscribers", b->subscribers);
+        json_obj_end(&o);
+    }
+    json_arr_end(&list);
+    if (all->losses.last_filter[0] == '\0') return;
+    struct json_obj loss = json_obj_object(result, "last_loss");
+    write_backlog_filter(&loss, all->losses.last_filter);
+    json_obj_str(&loss, "cause", hub_loss_cause(all->losses.last_cause));
+    json_obj_u64_always(&loss, "ago_s", all->loss_age_ms / 1000);
+    json_obj_end(&loss);
+}
+
+static void write_users(struct json_obj *result, const struct store_state_users *all)
+{
+    struct json_arr list = json_obj_array(result, "users");
+    for (const struct store_state_user *u = all->at; u < all->at + all->count; u++) {
+        struct json_obj o = json_arr_object(&list);
+        if (!u->is_common) json_obj_text_always(&o, "user", as_text(dun_slice_str(u->name)));
+        json_obj_u64_always(&o, "bytes", u->bytes);
+        json_obj_bool_always(&o, "refused", u->is_refused);
+        json_obj_end(&o);
+    }
+    json_arr_end(&list);
+}
+
+/* A voter has these figures even if only its edges serve MQTT. */
+dun_err api_sessions_usage(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct hub_status st;
+    dun_err e = api_decode_empty(body, why);
+    if (e != DUN_OK) return e;
+    if (!group_read_is_possible(s->hub)) return refuse(why, CMD_ERR_NOT_AVAILABLE, ask_a_voter);
+    s->hub->ops.status(s->hub->ops.ctx, &st);
+    struct json_obj reply = json_obj_begin(api_call_body(s));
+    struct json_obj result = json_obj_object(&reply, "result");
+    json_obj_str(&result, "node", s->hub->options->name);
+    write_backlogs(&result, &st.backlogs);
+    json_obj_u64_always(&result, "state_bytes", st.store.state_bytes);
+    json_obj_u64_always(&result, "state_bytes_max", st.store.state_bytes_max);
+    write_users(&result, &st.state_users);
+    json_obj_end(&result);
+    json_obj_end(&reply);
+    api_call_answer(s, 200);
     return DUN_OK;
 }
 

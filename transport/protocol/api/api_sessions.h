@@ -8,5 +8,7 @@
 dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_sessions_remove(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_sessions_prune(struct session *s, struct dun_slice body, struct api_refusal *why);
+/* Lists the largest backlogs, and the largest users of the state. */
+dun_err api_sessions_usage(struct session *s, struct dun_slice body, struct api_refusal *why);
 
 #endif

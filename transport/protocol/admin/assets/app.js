@@ -8,6 +8,7 @@ import { follow } from './feed.js';
 import { showEvents, showHealth } from './health.js';
 import { showNamespaces } from './namespaces.js';
 import { initPeers, showPeers } from './peers.js';
+import { showSessions } from './sessions.js';
 import { initValues, showValues } from './values.js';
 
 /** @type {import('./feed.js').Cluster | undefined} */
@@ -15,6 +16,7 @@ let cluster;
 
 function draw() {
   showHealth(cluster);
+  if (!byId('sessions').hidden) showSessions();
   if (cluster === undefined || byId('cluster').hidden) return;
   showPeers(cluster);
   showCharts(cluster);
@@ -23,7 +25,7 @@ function draw() {
 }
 
 function readAddress() {
-  const [, view = 'cluster', subject = ''] = /^#(channels|values|clients)(?:\/(.*))?$/.exec(location.hash) ?? [];
+  const [, view = 'cluster', subject = ''] = /^#(channels|values|clients|sessions)(?:\/(.*))?$/.exec(location.hash) ?? [];
   try {
     return { view, subject: decodeURIComponent(subject) };
   } catch {
@@ -34,7 +36,7 @@ function readAddress() {
 function route() {
   const { view, subject } = readAddress();
   const shown = view === 'cluster' || isUnlocked() ? view : 'key';
-  for (const id of ['cluster', 'key', 'channels', 'values', 'clients']) byId(id).hidden = id !== shown;
+  for (const id of ['cluster', 'key', 'channels', 'values', 'clients', 'sessions']) byId(id).hidden = id !== shown;
   for (const link of document.querySelectorAll('nav a')) link.setAttribute('aria-current', link.getAttribute('href') === `#${view}` ? 'page' : 'false');
   showChannels(shown === 'channels' ? subject : undefined);
   if (shown === 'values') showValues(subject);
