@@ -26,4 +26,16 @@ static inline bool store_tags_are_reliable(struct dun_slice tags)
     return tags.len == 0 || (tags.data[0] & 3) != 0;
 }
 
+/* The time after which MQTT no longer delivers @m. transport/protocol/mqtt/message.h has the format. */
+static inline uint64_t store_msg_lifetime_ms(const struct store_msg *m)
+{
+    enum { HAS_EXPIRY = 8, EXPIRY_AT = 9, EXPIRY_END = 13 };
+    struct dun_slice envelope = store_msg_envelope(m);
+    uint64_t seconds = 0;
+    if (envelope.len < EXPIRY_END || (envelope.data[0] & HAS_EXPIRY) == 0) return UINT64_MAX;
+    for (size_t i = EXPIRY_END; i-- > EXPIRY_AT;)
+        seconds = seconds << 8 | envelope.data[i];
+    return (seconds != 0 ? seconds : 1) * 1000;
+}
+
 #endif

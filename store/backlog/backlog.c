@@ -29,6 +29,8 @@ void backlogs_destroy(struct backlogs *all)
     dun_map_deinit(&all->filters);
     dun_map_deinit(&all->pluses);
     dun_map_deinit(&all->topics);
+    for (uint32_t ns = 0; ns < STORE_SHARES; ns++)
+        dun_map_deinit(&all->trees[ns].owners);
     dun_free(all->matches);
     dun_free(all);
 }
@@ -74,7 +76,7 @@ static uint64_t check_tree(const struct backlog_tree *tree, const struct store_o
     struct store_owed sum = {.bytes = tree->msgs.bytes};
     uint64_t entries = 0, seq = 0;
     const struct backlog_queue *q;
-    for (uint32_t i = 0; (q = backlog_ranked(tree, BACKLOG_IN_HISTORY, i)) != NULL; i++) {
+    for (uint32_t i = 0; (q = backlog_ranked(tree, i)) != NULL; i++) {
         check_queue(tree, q);
         entries += q->msgs.count;
         sum.bytes += BACKLOG_QUEUE_COST + q->msgs.bytes;

@@ -47,7 +47,7 @@ bool backlogs_can_release(const struct backlogs *all);
 void backlogs_release(struct backlogs *all, uint32_t max);
 /* The oldest message of the namespace @ns is past history_ttl. */
 void backlogs_expire_oldest(struct backlogs *all, uint32_t ns);
-/* The backlog with the most bytes from @standing down loses its oldest message. false: there is none. */
+/* The session with the most bytes from @standing down loses a message; see ranks.c. false: there is none. */
 bool backlogs_evict(struct backlogs *all, uint32_t ns, enum backlog_standing standing);
 
 /* ---- readers ---- */

@@ -70,6 +70,7 @@ void backlog_claim_set(struct backlogs *all, struct backlog_claim *claim, struct
     if (claim->backlog == NULL) all->index_bytes += CLAIM_COST;
     claim->backlog = b;
     dun_min_heap_set(&b->claims, &claim->position, seq);
+    if (b->queue != NULL) backlog_rank(all, b->queue);
     if (backlog_low(b) > low) release_later(all, b);
     if (seq < low && seq < tree_head(all->group) && !all->is_loading &&
         may_have_news(all, backlog_name(b), seq))
@@ -83,6 +84,7 @@ void backlog_claim_drop(struct backlogs *all, struct backlog_claim *claim)
     claim->backlog = NULL;
     all->index_bytes -= CLAIM_COST;
     dun_min_heap_remove(&b->claims, &claim->position);
+    if (b->queue != NULL) backlog_rank(all, b->queue);
     release_later(all, b);
     backlog_destroy_if_unused(all, b);
 }

@@ -8,8 +8,9 @@
 
 struct backlogs;
 
-/* Zero-initialise to start. */
+/* Zero-initialise to start, and set `owner`. */
 struct backlog_claim {
+    const void *owner;            /* the same for all claims of a session */
     struct backlog *backlog;      /* NULL: it claims nothing */
     struct dun_min_node position; /* it is owed the messages after this key */
 };

@@ -22,8 +22,16 @@ struct backlog {
     uint8_t name[]; /* its filter, with the tree's root */
 };
 
+/* See ranks.c. Its arrays are used from BACKLOG_ALONE on. */
+struct backlog_owner {
+    struct dun_map_node node;
+    struct dun_min_heap queues[BACKLOG_STANDINGS];
+    struct dun_min_node ranks[BACKLOG_STANDINGS];
+};
+
 struct backlog_queue {
     struct backlog *backlog;
+    struct backlog_owner *owner;
     struct msg_set msgs;
     uint64_t bytes[BACKLOG_STANDINGS]; /* of its messages from that standing down */
     struct dun_min_node ranks[BACKLOG_STANDINGS];
@@ -39,8 +47,10 @@ struct backlog_topic {
 
 struct backlog_tree {
     struct msg_set msgs;
-    struct dun_min_heap ranks[BACKLOG_STANDINGS]; /* the queues, with the largest on top */
-    uint64_t bytes;                               /* of `msgs`' messages */
+    struct dun_map owners;
+    /* The largest is on top. The first heap has all queues, and the others have their owners. */
+    struct dun_min_heap ranks[BACKLOG_STANDINGS];
+    uint64_t bytes; /* of its messages and sets */
 };
 
 struct backlogs {
@@ -62,7 +72,7 @@ struct backlogs {
 };
 
 enum {
-    BACKLOG_QUEUE_COST = sizeof(struct backlog_queue) + 48, /* with its places in the ranks */
+    BACKLOG_QUEUE_COST = sizeof(struct backlog_queue) + sizeof(struct backlog_owner) + 64,
     BACKLOG_TOPIC_COST = sizeof(struct backlog_topic) + 24
 };
 
@@ -87,11 +97,11 @@ static inline struct store_msg *backlog_oldest(const struct backlog_queue *q)
     return msg_set_after(&q->msgs, 0)->msg;
 }
 
-static inline struct backlog_queue *backlog_ranked(const struct backlog_tree *t,
-                                                   enum backlog_standing standing, uint32_t index)
+/* As dun_min_heap_at(), for the queues by all their bytes. */
+static inline struct backlog_queue *backlog_ranked(const struct backlog_tree *t, uint32_t index)
 {
-    struct dun_min_node *n = dun_min_heap_at(&t->ranks[standing], index);
-    return n == NULL ? NULL : DUN_CONTAINER(n - standing, struct backlog_queue, ranks);
+    return DUN_ITEM(dun_min_heap_at(&t->ranks[BACKLOG_IN_HISTORY], index), struct backlog_queue,
+                    ranks);
 }
 
 /* @b may lack owed messages up to @seq. */
@@ -108,6 +118,14 @@ struct backlog *backlog_create(struct backlogs *all, struct dun_slice name);
 void backlog_destroy_if_unused(struct backlogs *all, struct backlog *b);
 /* Fills all->matches with the backlogs whose filters match @channel, and returns their number. */
 uint32_t backlog_match(struct backlogs *all, struct dun_slice channel);
+
+/* ---- ranks.c ---- */
+
+void backlog_rank(struct backlogs *all,
+                  struct backlog_queue *q); /* its bytes or claims have changed */
+/* Returns NULL if no backlog has anything from @standing down, which is not BACKLOG_IN_HISTORY. */
+struct backlog_queue *backlog_next_to_lose(const struct backlog_tree *tree,
+                                           enum backlog_standing standing);
 
 /* ---- queue.c ---- */
 

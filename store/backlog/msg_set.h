@@ -9,8 +9,9 @@
 /* A pointer to it is valid until its set changes. */
 struct msg_entry {
     struct store_msg *msg;
-    uint32_t backlogs; /* These two are used only in a tree's set; see internal.h. */
+    uint32_t backlogs; /* These three are used only in a tree's set; see internal.h. */
     uint8_t standing;
+    bool was_lost; /* by one of its backlogs */
 };
 
 /* Zero-initialise to start. An empty set has no memory to free. */

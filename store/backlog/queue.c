@@ -74,17 +74,12 @@ static void weigh(struct backlog_queue *q, const struct msg_entry *e, uint64_t s
         q->bytes[standing] += bytes;
 }
 
-static void rank(struct backlogs *all, struct backlog_queue *q)
+/* The sets of @q and of its tree took @before bytes. */
+static void charge_sets(struct backlogs *all, const struct backlog_queue *q, uint64_t before)
 {
-    for (uint32_t standing = 0; standing < BACKLOG_STANDINGS; standing++) {
-        struct dun_min_heap *ranks = &all->trees[q->ns].ranks[standing];
-        /* With many overlapping filters, the sets alone can fill the memory. */
-        uint64_t bytes = q->bytes[standing] + (standing == BACKLOG_ALONE ? q->msgs.bytes : 0);
-        if (bytes == 0)
-            dun_min_heap_remove(ranks, &q->ranks[standing]);
-        else
-            dun_min_heap_set(ranks, &q->ranks[standing], rules_largest_is_lowest(bytes));
-    }
+    struct backlog_tree *tree = &all->trees[q->ns];
+    tree->bytes += tree->msgs.bytes + q->msgs.bytes - before;
+    charge(all, q->ns, tree->msgs.bytes + q->msgs.bytes - before);
 }
 
 void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct store_msg *m)
@@ -107,8 +102,8 @@ void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct sto
     e->backlogs++;
     (void)msg_set_add(&b->queue->msgs, e->msg);
     weigh(b->queue, e, plus);
-    rank(all, b->queue);
-    charge(all, ns, tree->msgs.bytes + b->queue->msgs.bytes - before);
+    backlog_rank(all, b->queue);
+    charge_sets(all, b->queue, before);
 }
 
 /* This may free @q, its backlog, and the message. */
@@ -120,7 +115,7 @@ static void take_out(struct backlogs *all, struct backlog_queue *q, uint64_t seq
     uint64_t before = tree->msgs.bytes + q->msgs.bytes;
     msg_set_remove(&q->msgs, seq);
     weigh(q, e, minus);
-    rank(all, q);
+    backlog_rank(all, q);
     if (--e->backlogs == 0) {
         all->group->shares[q->ns].removed += e->standing != BACKLOG_IN_HISTORY;
         file_under(all, q->ns, e, BACKLOG_IN_HISTORY);
@@ -128,7 +123,7 @@ static void take_out(struct backlogs *all, struct backlog_queue *q, uint64_t seq
         tree->bytes -= store_msg_cost(m);
         store_msg_unref(m);
     }
-    charge(all, q->ns, tree->msgs.bytes + q->msgs.bytes - before);
+    charge_sets(all, q, before);
     if (q->msgs.count != 0) return;
     charge(all, q->ns, minus * BACKLOG_QUEUE_COST);
     dun_list_remove(&q->in_releasing);
@@ -148,7 +143,7 @@ static void set_standing(struct backlogs *all, uint8_t ns, struct msg_entry *e,
         if (count != e->backlogs && !backlog_has(b, e->msg->seq)) continue;
         weigh(b->queue, &before, minus);
         weigh(b->queue, e, plus);
-        rank(all, b->queue);
+        backlog_rank(all, b->queue);
     }
 }
 
@@ -160,9 +155,14 @@ static void lose(struct backlogs *all, struct backlog_queue *q, uint64_t seq,
 {
     struct backlog *b = q->backlog;
     struct store_losses *losses = &all->store->owed_losses;
-    if (rules_loss_is_noted(seq > backlog_low(b))) backlog_lacks(all, b, seq);
-    if (seq > backlog_low(b) && why != STORE_LOSS_CAUSES) {
-        losses->count[why]++;
+    struct msg_entry *e = msg_set_find(&all->trees[q->ns].msgs, seq);
+    bool is_owed =
+        seq > backlog_low(b) && !store_is_expired(e->msg->time_ms, store_msg_lifetime_ms(e->msg),
+                                                  store_group_now(all->group));
+    if (rules_loss_is_noted(is_owed)) backlog_lacks(all, b, seq);
+    if (is_owed && why != STORE_LOSS_CAUSES) {
+        losses->count[why] += !e->was_lost;
+        e->was_lost = true;
         losses->last_cause = why;
         losses->last_ms = store_group_now(all->group);
         memcpy(losses->last_filter, b->name, b->len);
@@ -217,7 +217,7 @@ void backlogs_expire_oldest(struct backlogs *all, uint32_t ns)
 
 bool backlogs_evict(struct backlogs *all, uint32_t ns, enum backlog_standing standing)
 {
-    struct backlog_queue *q = all == NULL ? NULL : backlog_ranked(&all->trees[ns], standing, 0);
+    struct backlog_queue *q = all == NULL ? NULL : backlog_next_to_lose(&all->trees[ns], standing);
     if (q == NULL) return false;
     lose(all, q, backlog_oldest(q)->seq, STORE_LOSS_MEMORY);
     return true;
@@ -288,7 +288,7 @@ void backlogs_release(struct backlogs *all, uint32_t max)
 bool backlogs_discard_one(struct backlogs *all)
 {
     for (uint32_t ns = 0; all != NULL && ns < all->store->namespace_count; ns++) {
-        struct backlog_queue *q = backlog_ranked(&all->trees[ns], BACKLOG_IN_HISTORY, 0);
+        struct backlog_queue *q = backlog_ranked(&all->trees[ns], 0);
         if (q == NULL) continue;
         take_out(all, q, backlog_oldest(q)->seq);
         return true;

@@ -34,7 +34,7 @@ void store_backlogs(const struct store *s, struct store_backlogs *out)
             out->messages += tree->msgs.count;
             out->bytes += tree->bytes;
             for (uint32_t i = 0; i < 1U << STORE_LARGEST_BACKLOGS; i++) {
-                const struct backlog_queue *q = backlog_ranked(tree, BACKLOG_IN_HISTORY, i);
+                const struct backlog_queue *q = backlog_ranked(tree, i);
                 if (q != NULL) offer(out, g, q);
             }
         }

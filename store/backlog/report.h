@@ -15,7 +15,7 @@ enum store_loss_cause {
     STORE_LOSS_CAUSES
 };
 
-/* The owed messages that this peer has given up since it started. Each counts once for each of its backlogs. */
+/* The owed messages that this peer has given up since it started. Each counts once. */
 struct store_losses {
     uint64_t count[STORE_LOSS_CAUSES];
     uint64_t last_ms; /* its group's clock at the last loss */

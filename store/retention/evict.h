@@ -8,7 +8,8 @@
  * (3) In that namespace, the oldest of the messages beyond their channel's newest 16, then 8, and so
  *     on. Long histories always keep a part of the memory, or a crowd of quiet channels would leave a
  *     busy one too little for its clients to reconnect.
- * (4) In a tree whose history is down to a quarter of those bytes, the oldest message of the largest backlog.
+ * (4) In a tree whose history is down to a quarter of those bytes, the oldest messages of the session
+ *     or share that is owed the most.
  * A namespace that exceeds its own max_memory loses messages as in (3) and (4). Each peer evicts by itself,
  * which changes no logical state. Only the files of store/ may include this. */
 #ifndef DUN_STORE_RETENTION_EVICT_H

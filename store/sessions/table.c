@@ -253,6 +253,7 @@ void session_claim(const struct session_table *t, struct session_sub *sub)
         (void)dun_slice_take(&filter, '/'); /* the prefix, and then the share's name */
         (void)dun_slice_take(&filter, '/');
     }
+    claim->owner = share != NULL ? (void *)share : sub->state;
     if (is_owed)
         backlog_claim_set(t->states.backlogs, claim, session_key_of(sub->state->record).root,
                           filter, seq);

@@ -166,6 +166,39 @@ static void no_publish_hands_much_of_the_history_over_to_backlogs(void **state)
     assert_true(fx_stats(x.store).evicted > 5000);
 }
 
+static void a_session_with_many_small_backlogs_loses_before_a_share_with_one(void **state)
+{
+    enum { FILTERS = 400 };
+    char name[32];
+    (void)state;
+    start(bx_tree(100), MEMORY, "$share/g/cmd");
+    bx_publish(&x, "@t:cmd", 50, true);
+    for (uint32_t i = 0; i < 3 * FITTING; i++) {
+        snprintf(name, sizeof name, "@t:meter/%u", i % FILTERS);
+        if (i < FILTERS) bx_subscribe(&x, i + 2, name + 3, 1, bx_head(&x));
+        bx_publish(&x, name, 1, true);
+    }
+    expect("@t:cmd", 50, false);
+    assert_true(lost(STORE_LOSS_MEMORY) > FITTING);
+}
+
+static void a_loss_counts_once_and_not_after_the_message_has_expired(void **state)
+{
+    static const uint8_t expires_in_300_s[] = {0, 9, [10] = 44, 1, 0, 0};
+    struct store_op op = {.type = STORE_OP_PUBLISH};
+    (void)state;
+    start(bx_tree(4), FX_BIG, "brief");
+    bx_subscribe(&x, 2, "#", 1, 1);
+    bx_subscribe(&x, 3, "+", 1, 1);
+    fx_publish_op(&op, "@t:brief", "1");
+    op.publish.tags = dun_slice(expires_in_300_s, sizeof expires_in_300_s);
+    bx_apply(&x, &op);
+    bx_publish(&x, "@t:lasting", 5, true);
+    bx_wait(&x, BX_TTL_MS);
+    expect("@t:brief", 0, false);
+    assert_int_equal(lost(STORE_LOSS_TTL), 5);
+}
+
 static void what_is_beyond_history_size_takes_only_free_memory(void **state)
 {
     (void)state;
@@ -233,6 +266,8 @@ int main(void)
         TEST(the_largest_backlog_pays_for_the_limit_of_its_namespace),
         TEST(a_flood_of_new_topics_leaves_commands_and_a_quarter_of_history),
         TEST(no_publish_hands_much_of_the_history_over_to_backlogs),
+        TEST(a_session_with_many_small_backlogs_loses_before_a_share_with_one),
+        TEST(a_loss_counts_once_and_not_after_the_message_has_expired),
         TEST(what_is_beyond_history_size_takes_only_free_memory),
         TEST(a_stream_without_backlogs_leaves_the_history_to_tell_of_losses),
         TEST(a_stream_tells_of_more_losses_than_fit_into_a_chunk),
