@@ -196,7 +196,7 @@ groups:
           summary: "Last values and MQTT sessions take over 90 % of store.state_memory at {{ $labels.peer }}."
           description: >-
             From 100 %, new values and persistent sessions are refused, first those of the users that
-            `dunlin sessions usage` names. Raise store.state_memory, or delete some of them.
+            `dunlin sessions usage` names. Delete some, or raise store.state_memory if it is set, and else store.max_memory.
           runbook: docs/run/troubleshooting.md#publishers-get-errors
 
       - alert: DunlinTreeFull
@@ -219,6 +219,7 @@ groups:
           description: >-
             Clients that return may miss messages. `dunlin status` names the namespace.
             Raise store.max_memory, or limit that namespace with history_size, history_ttl or max_memory.
+            In MQTT's namespace, each of those also drops messages that wait for sessions.
           runbook: docs/run/troubleshooting.md#clients-get-errors
 
       - alert: DunlinDiskNearlyFull

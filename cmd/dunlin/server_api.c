@@ -25,7 +25,10 @@ static int explain(const struct server_api_call *call, const struct client_http_
         dun_buf_printf(why, "%s refuses (HTTP 403); does api.client_ca ask for a certificate?",
                        r->url);
     } else if (error.len == 0) {
-        dun_buf_printf(why, "%s answers HTTP %d; is it a peer's client port?", r->url, r->status);
+        dun_buf_printf(why,
+                       "%s answers HTTP %d; is it a peer's client port? Its release may also be "
+                       "too old for this command",
+                       r->url, r->status);
     } else {
         char detail[PROSE_SIZE];
         dun_buf_printf(why, "%s refuses: ", r->url);

@@ -71,7 +71,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_OWED_LOST] = {"owed_lost", LEVEL_WARNING, "backlog",
                            "MQTT sessions have lost messages",
                            "see `dunlin sessions usage`; remove abandoned sessions, or raise "
-                           "store.max_memory or the namespace's max_memory"},
+                           "store.max_memory or the namespace's max_memory; if another namespace "
+                           "fills the store, give that one a max_memory"},
     [FINDING_VALUES_FULL] =
         {"values_full", LEVEL_WARNING, "values", "Last values are short of memory",
          "raise store.state_memory, or delete values with `dunlin values remove`"},
@@ -132,7 +133,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "restart the peers one at a time; restart_needed in the log names the keys"},
     [FINDING_OWED_EXPIRED] = {"owed_expired", LEVEL_NOTICE, "backlog", NULL,
                               "see `dunlin sessions usage`; remove abandoned sessions, or raise "
-                              "that option of MQTT's namespace"},
+                              "history_ttl and remove history_size in MQTT's namespace"},
     [FINDING_NOT_UPGRADED] =
         {"not_upgraded", LEVEL_NOTICE, "upgrade", NULL,
          "run dunlin cluster upgrade, once all peers have this release and you will not go back"},

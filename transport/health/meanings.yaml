@@ -142,4 +142,4 @@
 - code: not_upgraded
   meaning: >-
     The cluster still uses the data formats of an earlier release, until you run [`dunlin cluster
-    upgrade`](../run/upgrading.md).
+    upgrade`](../run/upgrading.md). Until then, a restart keeps only those messages for MQTT sessions that the history has.

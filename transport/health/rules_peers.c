@@ -277,6 +277,10 @@ static void judge_shortage(const struct peer_facts *p, struct findings *all)
         dun_buf_byte(&found->reason, ',');
         dun_buf_str(&found->remedy, "raise store.max_memory, or limit that namespace with "
                                     "history_size, history_ttl or max_memory");
+        if (p->owed.len != 0)
+            dun_buf_str(
+                &found->remedy,
+                "; in MQTT's namespace, each of those also drops messages that wait for sessions");
     }
     dun_buf_printf(&found->reason, " history is dropped after %lld s",
                    (long long)facts_number(p->history_kept_s));

@@ -237,7 +237,10 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
     double level = field_number(f->cluster, "format_level");
     if (level > 0 && level < field_number(f->cluster, "format_level_max"))
         facts_note(all, FINDING_NOT_UPGRADED, NULL,
-                   "the cluster still uses the formats of an earlier release");
+                   "the cluster still uses the formats of an earlier release%s",
+                   f->count != 0 && f->peers->owed.len != 0
+                       ? ", so restarts can lose messages that wait for MQTT sessions"
+                       : "");
     const struct peer_facts *p = f->peers;
     while (p < f->peers + f->count && !field_is_true(p->mqtt, "needs_upgrade"))
         p++;

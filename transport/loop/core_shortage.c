@@ -33,8 +33,11 @@ void core_shortage_look(struct core_shortage *s, const struct hub_status *st, ui
                 "history_short name=%s kept_s=%" PRIu64 " channels=%" PRIu64 " messages=%" PRIu64
                 " namespace=\"%s\" why=\"messages are dropped sooner than configured, for want of "
                 "memory\" remedy=\"raise store.max_memory, or limit this namespace with "
-                "history_size, history_ttl or max_memory\"",
-                name, loss->kept_ms / 1000, st->store.channels, st->store.messages, u->name);
+                "history_size, history_ttl or max_memory%s\"",
+                name, loss->kept_ms / 1000, st->store.channels, st->store.messages, u->name,
+                st->backlogs.messages != 0 && u->name[0] == '@'
+                    ? ", which also drop what waits for MQTT sessions"
+                    : "");
     }
     if (next.count == 0 && s->now.count != 0)
         dun_log(log, DUN_LOG_INFO, "history_whole name=%s", name);

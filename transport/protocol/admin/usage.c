@@ -114,7 +114,7 @@ static void write_largest(struct prom *p, const struct hub_status *st)
 static void write_losses(struct prom *p, const struct store_losses *losses)
 {
     prom_family(p, "owed_lost_total",
-                "Owed messages that this voter has dropped, once for each backlog. The label cause "
+                "Owed messages that this voter has dropped. The label cause "
                 "is max_memory, history_ttl or history_size.");
     for (enum store_loss_cause cause = 0; cause < STORE_LOSS_CAUSES; cause++) {
         prom_label(p, "cause", hub_loss_cause(cause));

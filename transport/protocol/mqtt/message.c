@@ -95,8 +95,9 @@ bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem)
         {DUN_E_FULL,
          {MQTT_QUOTA_EXCEEDED, "too many new topics; see new_channels_per_minute, or use fewer"}},
         {DUN_E_STATE_FULL,
-         {MQTT_QUOTA_EXCEEDED, "no memory is left for this user's retained messages and sessions; "
-                               "remove some, or raise store.state_memory"}},
+         {MQTT_QUOTA_EXCEEDED,
+          "no memory is left for this user's retained messages and sessions; "
+          "remove some, or raise store.state_memory if it is set, and else store.max_memory"}},
     };
     for (size_t i = 0; i < DUN_COUNT(refusals); i++) {
         if (refusals[i].e != e) continue;
