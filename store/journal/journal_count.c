@@ -5,20 +5,37 @@
 #include "store/record.h"
 #include "store/stream.h"
 
+static uint32_t *length_of(const struct journal_count *count, struct dun_slice channel)
+{
+    return &count->lengths[store_name_hash(count->store, channel) % JOURNAL_COUNTERS];
+}
+
+/* Returns false for an internal channel, which does not count. */
+static bool count_in(struct journal_count *count, struct dun_slice channel)
+{
+    if (store_internal_channel(channel) != NULL) return false;
+    count->messages++;
+    ++*length_of(count, channel);
+    return true;
+}
+
 static void count_message(struct journal_count *count, struct dun_slice channel, uint64_t time_ms,
                           size_t bytes, bool in_snapshot)
 {
-    if (store_internal_channel(channel) != NULL) return;
-    count->messages++;
-    if (count->census != NULL)
+    if (count_in(count, channel) && count->census != NULL)
         shrink_census_add(count->census, count->group, channel, time_ms, bytes, in_snapshot);
 }
 
 void journal_count_op(struct journal_count *count, uint64_t time_ms, struct dun_slice bytes)
 {
     struct store_op op;
-    if (store_op_decode(bytes, &op) == DUN_OK && op.type == STORE_OP_PUBLISH &&
-        !op.publish.options.skip_history)
+    if (store_op_decode(bytes, &op) != DUN_OK || op.type != STORE_OP_PUBLISH) return;
+    if (dun_slice_starts(op.publish.channel, STORE_REMOVE_PREFIX)) {
+        uint32_t *length = length_of(count, op.publish.data);
+        count->removed += *length;
+        *length = 0;
+    }
+    if (!op.publish.options.skip_history)
         count_message(count, op.publish.channel, time_ms,
                       op.publish.data.len + op.publish.tags.len + op.publish.info.len, false);
 }
@@ -43,7 +60,7 @@ static bool count_record(struct journal_count *count, uint64_t type, struct mp_r
         count->op++;
         journal_count_op(count, time_ms, mp_read_bytes(&r, DUN_OP_MAX));
     } else if (type == STORE_RECORD_VALUE) {
-        count->messages += store_internal_channel(mp_read_bytes(&r, DUN_CHANNEL_MAX)) == NULL;
+        (void)count_in(count, mp_read_bytes(&r, DUN_CHANNEL_MAX));
     }
     return mp_ok(&r);
 }

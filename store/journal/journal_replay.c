@@ -1,6 +1,7 @@
 /* store/journal/journal_replay.c: see the header. */
 #include "store/journal/journal_replay.h"
 
+#include "base/alloc.h"
 #include "base/assert.h"
 #include "store/journal/journal_count.h"
 #include "store/journal/journal_rules.h"
@@ -33,6 +34,21 @@ static bool read_state(struct journal *j, struct journal_group *g, struct mp_rea
     return true;
 }
 
+static struct journal_count begin_count(const struct journal *j, const struct journal_scan *s,
+                                        uint32_t group)
+{
+    return (struct journal_count){.census = j->config.census,
+                                  .group = group,
+                                  .store = j->config.store,
+                                  .lengths = s->lengths};
+}
+
+static void end_count(struct journal_report *report, const struct journal_count *count)
+{
+    uint64_t all = report->messages + count->messages;
+    report->messages = all > count->removed ? all - count->removed : 0;
+}
+
 /* ---- snapshots ---- */
 
 /* Without @in, the chunks only go into @count. */
@@ -59,7 +75,7 @@ static dun_err read_snapshot(struct journal *j, struct journal_scan *s, uint32_t
 {
     struct journal_group *g = &j->groups[group];
     struct journal_cursor *c = &s->cursor;
-    struct journal_count count = {.census = j->config.census, .group = group};
+    struct journal_count count = begin_count(j, s, group);
     struct store_stream_in *in =
         j->config.counts_only ? NULL : store_stream_in_create(j->config.store);
     uint64_t type = 0;
@@ -79,7 +95,7 @@ static dun_err read_snapshot(struct journal *j, struct journal_scan *s, uint32_t
         return e;
     }
     if (in != NULL) store_stream_in_install(in, group);
-    s->report->messages += count.messages;
+    end_count(s->report, &count);
     g->snapshot = (struct journal_snapshot){want.number, op, c->chain, c->offset, UINT64_MAX};
     g->commit = op;
     journal_tail_reset(&g->tail, op);
@@ -147,12 +163,12 @@ static bool replay_ops(struct journal_group *g, struct mp_reader *r)
 }
 
 static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r,
-                          struct journal_report *report)
+                          const struct journal_scan *s)
 {
     struct journal_group *g = &j->groups[group];
     uint64_t commit = mp_read_uint(r), clock_ms = mp_read_uint(r), wall_ms = mp_read_uint(r);
     if (!mp_at_end(r) || commit < g->commit || commit > g->tail.head) return false;
-    struct journal_count count = {.census = j->config.census, .group = group};
+    struct journal_count count = begin_count(j, s, group);
     while (g->commit < commit) {
         struct store_result result;
         struct journal_entry e = journal_tail_at(&g->tail, ++g->commit);
@@ -161,7 +177,7 @@ static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r
         else
             store_apply(j->config.store, group, e.time_ms, e.op, &result);
     }
-    report->messages += count.messages;
+    end_count(s->report, &count);
     uint64_t kept_bytes = j->config.name != NULL ? RECENT_BYTES : 0; /* a tool serves no peer */
     while (g->tail.bytes > kept_bytes && g->tail.first <= commit) {
         g->before_ms = journal_tail_at(&g->tail, g->tail.first).time_ms;
@@ -267,7 +283,7 @@ static bool replay_record(struct replay *p, uint64_t segment, uint64_t type, str
     if (type == JOURNAL_OPS) follows = replay_ops(g, r);
     if (type == JOURNAL_OPS && !follows) leave_out_ops(j, g, fields);
     if (type == JOURNAL_STATE) follows = !p->suspect[group] && read_state(j, g, r);
-    if (type == JOURNAL_COMMIT) follows = replay_commit(j, (uint32_t)group, r, p->scan->report);
+    if (type == JOURNAL_COMMIT) follows = replay_commit(j, (uint32_t)group, r, p->scan);
     p->ended[group] = !follows;
     return follows;
 }
@@ -299,6 +315,7 @@ dun_err journal_replay(struct journal *j, struct journal_scan *s)
     struct replay p = {.journal = j, .scan = s};
     bool log_cut = s->damaged;
     dun_err e = DUN_OK;
+    if (j->config.counts_only) s->lengths = dun_calloc(JOURNAL_COUNTERS, sizeof *s->lengths);
     for (uint32_t i = 0; e == DUN_OK && i < j->group_count; i++)
         e = load_group(j, s, i, log_cut);
     uint64_t first = s->last.end.first_segment;
@@ -308,6 +325,8 @@ dun_err journal_replay(struct journal *j, struct journal_scan *s)
             e = replay_run(&p, &s->runs[i]);
     for (uint32_t i = 0; i < j->group_count; i++)
         leave_out_tail(j, &j->groups[i]);
+    dun_free(s->lengths);
+    s->lengths = NULL;
     if (e != DUN_E_MALFORMED) return e;
     journal_scan_damage(s, s->cursor.name, s->cursor.record_offset, s->cursor.why);
     return DUN_OK;

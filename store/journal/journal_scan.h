@@ -49,6 +49,7 @@ struct journal_scan {
     struct dun_id head_id;     /* the peer's when it wrote the head; none: no slot is intact */
     struct journal_run *runs;  /* in the order of the log; they may reach beyond @last */
     uint32_t run_count;
+    uint32_t *lengths; /* during a replay that only counts; see journal_count.h */
 };
 
 /* Errors: DUN_E_VERSION; those of the reader. Damage is none. */

@@ -88,6 +88,20 @@ story('a much smaller backup keeps the earlier one, and so do those of the next 
   assert.deepEqual(left, [file, old[0], ...old.slice(2), first, second], 'the largest and the newest seven');
 });
 
+story('a backup does not count what history_remove has removed', async () => {
+  const { peer, file } = await peerWithBackup();
+  await peer.start().ready();
+  for (const channel of 'aaaab') await call(peer, 'publish', { channel, data: 1 });
+  await peer.terminate();
+  await succeeds(store('backup', peer.dir, file));
+  await peer.start().ready();
+  await call(peer, 'history_remove', { channel: 'a' });
+  await call(peer, 'publish', { channel: 'a', data: 1 });
+  await peer.terminate();
+  const { stderr } = await store('backup', peer.dir, file).exited;
+  assert.match(stderr, /more messages \(6, and now 2\), so it is kept/);
+});
+
 story('a signal leaves no temporary file, and changes nothing', async () => {
   const { peer, folder, file, bytes } = await peerWithBackup();
   const [fifo, stuck] = [`${folder}.fifo`, `${folder}.stuck`];
