@@ -8,6 +8,7 @@
 
 enum {
     SOON_MS = 15 * 60 * 1000,
+    PROBES = 15,               /* so many messages of a channel show which part of it is owed */
     COUNTERS = 1 << 21,        /* channels that share one seem to keep less, under both settings */
     SAMPLE_CHANNELS = 1 << 17, /* a reload holds up the peer, so it looks at about so many */
 };
@@ -70,14 +71,82 @@ static void share_memory(struct holding all[STORE_SHARES], uint64_t memory)
         evict_to(&all[ns], level);
 }
 
-static void note_loss(struct shrink_loss *loss, const struct store_namespace *ns, uint64_t before,
-                      uint64_t after)
+/* The first unit that shows a loss stays, since amounts in different units cannot be compared. */
+static void note_loss_of(const char *unit, struct shrink_loss *loss,
+                         const struct store_namespace *ns, uint64_t before, uint64_t after)
 {
+    if (loss->unit != NULL && strcmp(loss->unit, unit) != 0) return;
     if (2 * after >= before || before <= loss->before || store_namespace_is_internal(ns->name))
         return;
     loss->before = before;
     loss->after = after;
+    loss->unit = unit;
     memcpy(loss->name, ns->name, sizeof loss->name);
+}
+
+static void note_loss(struct shrink_loss *loss, const struct store_namespace *ns, uint64_t before,
+                      uint64_t after)
+{
+    note_loss_of("messages", loss, ns, before, after);
+}
+
+static bool size_cuts_owed(const struct store_namespace *before,
+                           const struct store_namespace *after)
+{
+    return after->size_limits_sessions &&
+           (!before->size_limits_sessions || after->history_size < before->history_size / 2);
+}
+
+/* The owed messages beyond @size, including those that the history spares while they are young. */
+static uint64_t owed_beyond(const struct store_group *g, uint32_t ns, uint32_t size)
+{
+    const struct store_owed *alone = &g->shares[ns].use.owed;
+    const struct msg_set *all = backlogs_messages(g->backlogs, ns);
+    uint64_t count = alone->messages != 0 ? alone->beyond / (alone->bytes / alone->messages) : 0;
+    DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
+        if (c->ns != ns || c->count <= size) continue;
+        uint32_t over = c->count - size, probes = over < PROBES ? over : PROBES;
+        uint64_t hits = 0;
+        for (uint32_t i = 0; i < probes; i++)
+            hits +=
+                msg_set_find(
+                    all, store_channel_at(c, (uint32_t)((uint64_t)over * i / probes))->seq) != NULL;
+        if (hits != 0) count += hits * over / probes;
+    }
+    return count < all->count ? count : all->count;
+}
+
+static uint64_t count_alive(const struct msg_set *all, const struct holding *h, uint64_t now_ms)
+{
+    uint64_t expired_to = 0;
+    for (uint64_t bit = (uint64_t)1 << 62; bit != 0; bit >>= 1) {
+        const struct msg_entry *e = msg_set_after(all, (expired_to | bit) - 1);
+        if (e != NULL && !is_alive(h, e->msg->time_ms, now_ms)) expired_to |= bit;
+    }
+    return msg_set_count_after(all, expired_to);
+}
+
+/* Looks only at the owed messages of @ns, of which @after has already cost @lost. */
+static void note_owed(struct shrink_loss *loss, const struct store *s, uint32_t ns,
+                      const struct store_namespace *before, const struct store_namespace *after,
+                      uint64_t lost)
+{
+    const struct store_owed *alone = &s->uses[ns].owed;
+    struct holding h = {.options = *after};
+    uint64_t owed = 0;
+    if (after->history_ttl_ms >= before->history_ttl_ms) h.options.history_ttl_ms = UINT64_MAX;
+    for (const struct store_group *g = s->groups; g < s->groups + s->replicated_count; g++) {
+        const struct msg_set *all = backlogs_messages(g->backlogs, ns);
+        if (all->count == 0) continue;
+        uint64_t fit = all->count, alive = count_alive(all, &h, store_group_now(g));
+        if (size_cuts_owed(before, after)) fit -= owed_beyond(g, ns, after->history_size);
+        owed += all->count;
+        h.messages += fit < alive ? fit : alive;
+    }
+    if (alone->messages != 0) h.bytes = h.messages * (alone->bytes / alone->messages);
+    if (memory_limit(after) < memory_limit(before)) evict_to(&h, memory_limit(after));
+    /* If nothing is owed any more, the sessions have probably received what the replay has lost. */
+    if (owed != 0) note_loss_of("owed messages", loss, after, owed + lost, h.messages);
 }
 
 /* Returns @count if @list has no namespace @name. */
@@ -218,7 +287,7 @@ static uint64_t owed_lost(const struct shrink_census *c, const struct store_name
     if (c->store->max_memory < c->max_memory / 2 || memory_limit(after) < memory_limit(before) / 2)
         lost += l->count[STORE_LOSS_MEMORY];
     if (after->history_ttl_ms < before->history_ttl_ms / 2) lost += l->count[STORE_LOSS_TTL];
-    return lost + (before->size_limits_sessions ? 0 : l->count[STORE_LOSS_SIZE]);
+    return lost + (size_cuts_owed(before, after) ? l->count[STORE_LOSS_SIZE] : 0);
 }
 
 /* Sessions can hold messages beyond history_size, which the census does not know. But if a limit has
@@ -239,6 +308,8 @@ static void note_evictions(const struct shrink_census *c, struct shrink_loss *lo
         note_loss(loss, after, kept + owed_lost(c, &c->namespaces[i], after), kept);
         /* After an eviction, the older part of a snapshot is left out without being counted. */
         if (lost != 0) note_loss(loss, after, c->in_snapshots[i], kept);
+        note_owed(loss, s, ns, &c->namespaces[i], &c->holdings[AFTER][i].options,
+                  owed_lost(c, &c->namespaces[i], after));
     }
 }
 
@@ -253,6 +324,9 @@ struct shrink_loss shrink_census_end(struct shrink_census *c, uint64_t snapshot_
         note_loss(&loss, &c->holdings[BEFORE][i].options, c->holdings[BEFORE][i].messages,
                   c->holdings[AFTER][i].messages);
     if (loss.before == 0) note_evictions(c, &loss);
+    for (uint32_t i = 0; i < STORE_SHARES; i++)
+        note_loss_of("bytes", &loss, &c->holdings[BEFORE][i].options, c->holdings[BEFORE][i].bytes,
+                     c->holdings[AFTER][i].bytes);
     /* Even without the earlier settings, the files can show that those had more memory, or another
      * namespace. Unlike the log, a snapshot holds only what was in the store. */
     if (snapshot_bytes / 2 > memory[AFTER] && c->store->evicted != 0) loss.unsure = false;
@@ -271,7 +345,7 @@ struct shrink_loss shrink_census_end(struct shrink_census *c, uint64_t snapshot_
 /* A namespace in some of the groups. Channels hash into groups, so those stand for all. */
 struct sample {
     bool lowered;
-    uint64_t messages;
+    uint64_t messages, bytes;
     struct holding after;
 };
 
@@ -287,6 +361,7 @@ static void sample_channel(struct sample *p, const struct store_channel *c, uint
             first = middle + 1;
     }
     p->messages += c->count;
+    if (c->count != 0) p->bytes += store_channel_cost(c) + (uint64_t)c->weight * STORE_HEAP_STEP;
     if (first == c->count) return;
     p->after.messages += c->count - first;
     p->after.bytes += store_channel_cost(c) +
@@ -313,15 +388,10 @@ static void add_owed(const struct store_group *g, uint32_t ns, struct holding *h
 {
     const struct store_owed *alone = &g->shares[ns].use.owed;
     const struct msg_set *all = backlogs_messages(g->backlogs, ns);
-    uint64_t expired_to = 0;
     if (alone->messages == 0) return;
-    for (uint64_t bit = (uint64_t)1 << 62; bit != 0; bit >>= 1) {
-        const struct msg_entry *e = msg_set_after(all, (expired_to | bit) - 1);
-        if (e != NULL && !is_alive(h, e->msg->time_ms, store_group_now(g))) expired_to |= bit;
-    }
     uint64_t each = alone->bytes / alone->messages;
     uint64_t bytes = alone->bytes - (h->options.size_limits_sessions ? alone->beyond : 0);
-    uint64_t kept = bytes / each * msg_set_count_after(all, expired_to) / all->count;
+    uint64_t kept = bytes / each * count_alive(all, h, store_group_now(g)) / all->count;
     h->messages += kept;
     h->bytes += kept * each;
 }
@@ -355,6 +425,11 @@ struct shrink_loss shrink_by_reload(const struct store *s, const struct store_na
         evict_to(h, memory_limit(&h->options));
         note_loss(&loss, &h->options, s->uses[ns].messages + s->uses[ns].owed.messages,
                   h->messages);
+        uint64_t each = samples[ns].messages != 0 ? samples[ns].bytes / samples[ns].messages : 0;
+        note_loss_of("bytes", &loss, &h->options,
+                     each * s->uses[ns].messages + s->uses[ns].owed.bytes, h->bytes);
+        h->options.history_size = list[index_of(list, count, h->options.name)].history_size;
+        note_owed(&loss, s, ns, &s->namespaces[ns], &h->options, 0);
     }
     dun_free(samples);
     return loss;

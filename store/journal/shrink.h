@@ -13,9 +13,10 @@ enum { SHRINK_SETTINGS_BYTES_MAX = 32 + STORE_NAMESPACES_MAX * (DUN_NAME_MAX + 3
 /* Appends the settings that decide what @s keeps. */
 void shrink_settings_write(const struct store *s, struct dun_buf *out);
 
-/* The largest namespace that loses most of its messages. */
+/* The largest namespace that loses most of its messages, bytes or owed messages. */
 struct shrink_loss {
-    uint64_t before, after; /* its messages; both are 0 if there is no such namespace */
+    uint64_t before, after; /* both are 0 if there is no such namespace */
+    const char *unit;       /* which of the three they count */
     char name[DUN_NAME_MAX + 1];
     bool unsure; /* the earlier settings are not known, and were taken to keep everything */
 };

@@ -12,9 +12,9 @@ void disk_chores_log_loss(const struct shrink_loss *loss, const struct loop_conf
     if (loss->before == 0 || loss->unsure) return;
     dun_log(c->log, DUN_LOG_WARN,
             "history_shrinks namespace=\"%s\" why=\"the new settings keep about %" PRIu64
-            " of its %" PRIu64 " messages\" remedy=\"unless you meant that, correct "
+            " of its %" PRIu64 " %s\" remedy=\"unless you meant that, correct "
             "store.max_memory or the namespace before you change another voter\"",
-            loss->name, loss->after, loss->before);
+            loss->name, loss->after, loss->before, loss->unit);
 }
 
 void disk_chores_log_set(const struct directory_outcome *outcome, const struct loop_config *c)

@@ -168,10 +168,61 @@ static void backlogs_count_as_history(void **state)
     }
 }
 
+/* A burst on one topic, and then tiny messages on many, which every limit here keeps. */
+static void fill_burst(struct store *s, struct shrink_census *census, bool is_owed)
+{
+    struct bx x = {.store = s};
+    bx_attach(&x);
+    if (is_owed) bx_subscribe(&x, 1, "jobs", 1, 1);
+    for (uint32_t i = 0; i < 500; i++) {
+        static const char data[5000] = "1";
+        char channel[16] = "@t:jobs";
+        struct store_op op = {0};
+        if (i >= 200) (void)snprintf(channel, sizeof channel, "@t:%" PRIu32, i % 30);
+        fx_publish_op(&op, channel, "1");
+        if (i < 200) op.publish.data = dun_slice(data, sizeof data);
+        bx_apply(&x, &op);
+        if (census != NULL)
+            shrink_census_add(census, 0, op.publish.channel, x.now_ms, op.publish.data.len, false);
+    }
+}
+
+static void most_of_the_bytes_or_of_the_owed_messages_count_too(void **state)
+{
+    static const struct {
+        uint32_t size_before, written_size;
+        uint64_t own_kib;
+        bool is_owed, loses;
+    } t[] = {{10, 10, 0, true, true},  {10, 10, 0, false, false}, {150, 150, 0, true, false},
+             {10, 0, 300, true, true}, {10, 0, 900, true, false}, {200, 10, 0, false, true}};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct store_namespace tree = bx_tree(t[i].size_before);
+        struct dun_buf settings = {0};
+        struct store *before = bx_store(tree, FX_BIG);
+        fill_burst(before, NULL, t[i].is_owed);
+        shrink_settings_write(before, &settings);
+        tree.max_memory = t[i].own_kib * KIB;
+        tree.size_limits_sessions = t[i].written_size != 0;
+        if (tree.size_limits_sessions) tree.history_size = t[i].written_size;
+        if ((shrink_by_reload(before, &tree, 1).before != 0) != t[i].loses)
+            fail_msg("row %zu at a reload", i);
+        struct store *after = bx_store(tree, FX_BIG);
+        struct shrink_census *census = shrink_census_begin(after, dun_buf_view(&settings));
+        fill_burst(after, census, t[i].is_owed);
+        if ((shrink_census_end(census, 0).before != 0) != t[i].loses)
+            fail_msg("row %zu at a start", i);
+        dun_buf_deinit(&settings);
+        store_destroy(before);
+        store_destroy(after);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(backlogs_count_as_history),
+        cmocka_unit_test(most_of_the_bytes_or_of_the_owed_messages_count_too),
         cmocka_unit_test(only_the_loss_of_most_unexpired_messages_counts),
         cmocka_unit_test(settings_that_are_cut_count_as_unknown),
         cmocka_unit_test(a_missing_namespace_is_a_loss_whatever_the_earlier_settings),
