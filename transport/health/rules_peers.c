@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "base/limits.h"
 
+#include <inttypes.h>
+
 enum {
     SKEW_MS = 1000,
     BEHIND_MS = 2000,
@@ -141,9 +143,19 @@ static void judge_spare_set(const struct peer_facts *p, struct findings *all)
                                        "history, and it keeps a copy for a day",
                                        TEXT(p->name));
     if (found == NULL) return;
+    uint64_t count = field_u64(p->disk, "history_sets");
+    dun_buf_str(&found->remedy, "to get it back, correct the settings. ");
+    if (count > 1) {
+        dun_buf_printf(&found->remedy,
+                       "%.*s has %" PRIu64 " copies, which dunlin store list shows. Each has only "
+                       "what the peer held at the time in its name, so as SET choose the one from "
+                       "the change that discarded the history you need. ",
+                       TEXT(p->name), count);
+        set = dun_slice_str("SET");
+    }
     dun_buf_printf(
         &found->remedy,
-        "to get it back, correct the settings. If it is still missing then, run 'dunlin store "
+        "If that history is still missing then, run 'dunlin store "
         "backup DIR/%.*s FILE' at %.*s, where DIR is store.dir. Stop all voters, run 'dunlin store "
         "restore DIR FILE --replace' at each, and start them; that sets newer messages aside. "
         "dunlin store remove deletes a copy that you do not need",

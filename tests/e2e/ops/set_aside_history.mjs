@@ -93,7 +93,7 @@ story('--stop-on-loss stops at a shorter history, also with the files of an earl
   for (const attempt of ['first', 'second']) {
     const { status, stderr, restarted } = await roll(peers, configOf({ history_size: 1 }), '--stop-on-loss');
     assert.deepEqual([status, restarted], [1, ['n1']], `the ${attempt} run: ${stderr}`);
-    assert.match(stderr, /stopped at n1: .* history_size [^]*Not touched: n2 n3/);
+    assert.match(stderr, /stopped at n1: .* history_size [^]*resume at n1 miss messages[^]*Not touched: n2 n3/);
     await soon('the finding', () => findingOf(peers[0]));
   }
   // n3 keeps less than the others once those have more memory, but it loses nothing.
@@ -117,4 +117,7 @@ story('a reload leaves a copy with the last commits, which goes after a day', as
   fs.mkdirSync(`${peer.dir}/${young}`);
   await soon('only the younger copy is left', async () => (await findingOf(peer)).remedy.includes(young));
   assert.deepEqual(setsOf(peer), [young]);
+
+  fs.mkdirSync(`${peer.dir}/${nameAt(1)}`);
+  await soon('the finding leaves the choice open', async () => /has 2 copies.*DIR\/SET /.test((await findingOf(peer)).remedy));
 });

@@ -67,6 +67,7 @@ static void write_disk(struct json_obj *report, const struct hub_disk *d)
     json_obj_u64(&o, "aside", d->aside_count);
     json_obj_u64(&o, "aside_bytes", d->aside_bytes);
     json_obj_text(&o, "history_set_aside", dun_slice_str(d->spare));
+    json_obj_u64(&o, "history_sets", d->spare_count);
     json_obj_fixed(&o, "sync_ms", (double)d->recent_us / 1000, 2);
     json_obj_u64(&o, "hung_s", d->hung_s);
     json_obj_end(&o);
