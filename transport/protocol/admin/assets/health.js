@@ -53,6 +53,12 @@ function showStale(cluster) {
 }
 
 /**
+ * A remedy has its commands between backticks.
+ * @param {string} text
+ */
+const withCommands = (text) => text.split('`').map((part, i) => (i % 2 === 1 ? el('code', {}, part) : part));
+
+/**
  * Findings in a row share their remedy. Without findings, the reason says that all is well.
  * @param {import('./feed.js').Health} health
  */
@@ -60,7 +66,7 @@ function findingLines({ findings = [], ...health }) {
   if (findings.length === 0) return [el('p', {}, health.reason)];
   return findings.flatMap(({ level, code, reason, remedy }, i) => [
     el('p', {}, `${reason} `, el(`span.pill.${level === 'notice' ? 'idle' : level}`, {}, code)),
-    remedy !== findings[i + 1]?.remedy && el('p.remedy', {}, `${remedy[0].toUpperCase()}${remedy.slice(1)}.`),
+    remedy !== findings[i + 1]?.remedy && el('p.remedy', {}, ...withCommands(`${remedy[0].toUpperCase()}${remedy.slice(1)}.`)),
   ]);
 }
 
