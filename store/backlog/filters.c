@@ -61,6 +61,7 @@ static void count_filter(struct backlogs *all, struct dun_slice name, int change
 {
     uint64_t cost = store_heap_cost(sizeof(struct backlog) + name.len) + BUCKET_COST;
     all->index_bytes += (uint64_t)change * cost;
+    all->filter_changes++;
     if (!pattern_is(name)) return;
     uint64_t hash = hash_of_root(all, name);
     struct pattern_levels it = pattern_levels_of(name);
@@ -166,4 +167,21 @@ uint32_t backlog_match(struct backlogs *all, struct dun_slice channel)
         try_filter(&m, store_name_hash(all->store, channel));
     if (all->pattern_count != 0) match_patterns(&m);
     return m.count;
+}
+
+uint32_t backlog_match_cached(struct backlogs *all, const struct store_channel *c)
+{
+    struct backlog_cached *known = &all->cache[c->node.hash % BACKLOG_CACHED_CHANNELS];
+    uint32_t count = 0;
+    if (known->hash == c->node.hash && known->filter_changes == all->filter_changes) {
+        for (; count < BACKLOG_CACHED_MATCHES && known->matches[count] != NULL; count++)
+            all->matches[count] = known->matches[count];
+        return count;
+    }
+    count = backlog_match(all, store_channel_name(c));
+    if (count > BACKLOG_CACHED_MATCHES) return count;
+    *known = (struct backlog_cached){.hash = c->node.hash, .filter_changes = all->filter_changes};
+    for (uint32_t i = 0; i < count; i++)
+        known->matches[i] = all->matches[i];
+    return count;
 }

@@ -53,6 +53,14 @@ struct backlog_tree {
     uint64_t bytes; /* of its messages and sets */
 };
 
+enum { BACKLOG_CACHED_CHANNELS = 1024, BACKLOG_CACHED_MATCHES = 2 };
+
+/* The backlogs of a busy channel, while no filter has come or gone. */
+struct backlog_cached {
+    uint64_t hash, filter_changes;
+    struct backlog *matches[BACKLOG_CACHED_MATCHES]; /* the unused ones are NULL */
+};
+
 struct backlogs {
     struct store *store;
     struct store_group *group;
@@ -62,6 +70,7 @@ struct backlogs {
     uint64_t index_bytes;
     struct backlog **matches; /* of the last backlog_match() */
     uint32_t match_cap;
+    uint64_t filter_changes;
     struct dun_map topics;
     struct dun_list releasing;      /* queues whose oldest message may be owed no more */
     uint64_t searched, searched_in; /* messages that new claims have read in that operation */
@@ -69,6 +78,7 @@ struct backlogs {
     bool is_loading;                /* see backlogs_set_loading() */
     bool knows_losses;              /* its stream has said what each backlog lacks */
     struct backlog_tree trees[STORE_SHARES];
+    struct backlog_cached cache[BACKLOG_CACHED_CHANNELS];
 };
 
 enum {
@@ -118,6 +128,7 @@ struct backlog *backlog_create(struct backlogs *all, struct dun_slice name);
 void backlog_destroy_if_unused(struct backlogs *all, struct backlog *b);
 /* Fills all->matches with the backlogs whose filters match @channel, and returns their number. */
 uint32_t backlog_match(struct backlogs *all, struct dun_slice channel);
+uint32_t backlog_match_cached(struct backlogs *all, const struct store_channel *c); /* likewise */
 
 /* ---- ranks.c ---- */
 

@@ -23,6 +23,7 @@ static uint64_t last_of(const struct msg_run *r)
 static struct place seek(const struct msg_set *set, uint64_t seq)
 {
     struct place p = {0};
+    if (seq > set->highest) return (struct place){set->run_count, 0};
     if (set->count == 0 || seq <= set->runs[0].at[0].msg->seq) return p;
     if (seq > last_of(&set->runs[set->run_count - 1])) return (struct place){set->run_count, 0};
     for (uint32_t high = set->run_count - 1; p.run < high;) {
@@ -96,8 +97,11 @@ struct msg_entry *msg_set_add(struct msg_set *set, struct store_msg *m)
 {
     struct place p = make_room(set, seek(set, m->seq));
     struct msg_run *r = &set->runs[p.run];
-    if (r->count == r->cap) resize_run(set, r, r->cap < RUN_MAX / 4 ? 2 * r->cap + 1 : RUN_MAX);
-    memmove(r->at + p.index + 1, r->at + p.index, (r->count++ - p.index) * sizeof *r->at);
+    if (set->highest < m->seq) set->highest = m->seq;
+    if (r->count == r->cap) resize_run(set, r, set->count < RUN_MAX / 4 ? 2 * r->cap + 1 : RUN_MAX);
+    if (p.index < r->count)
+        memmove(r->at + p.index + 1, r->at + p.index, (r->count - p.index) * sizeof *r->at);
+    r->count++;
     r->at[p.index] = (struct msg_entry){.msg = m};
     set->count++;
     return &r->at[p.index];

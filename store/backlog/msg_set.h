@@ -18,6 +18,8 @@ struct msg_entry {
 struct msg_set {
     struct msg_run *runs;
     uint32_t run_count, count;
+    uint64_t
+        highest;    /* offset that it has ever had; so a new message needs no look at the others */
     uint64_t bytes; /* that the set itself takes */
 };
 

@@ -229,7 +229,7 @@ void backlogs_published(struct backlogs *all, const struct store_channel *c, str
 {
     if (all == NULL || all->filters.count == 0) return;
     bool is_owed = store_tags_are_reliable(store_msg_tags(m));
-    for (uint32_t i = is_owed ? backlog_match(all, store_channel_name(c)) : 0; i-- > 0;) {
+    for (uint32_t i = is_owed ? backlog_match_cached(all, c) : 0; i-- > 0;) {
         struct backlog *b = all->matches[i];
         if (m->owner == NULL) /* this peer retains nothing of the tree */
             backlog_lacks(all, b, m->seq);
