@@ -23,7 +23,8 @@ struct move {
 
 static unsigned count_places(const struct move *move)
 {
-    return (unsigned)move->in_history + (unsigned)move->is_value + (move->owed != NULL);
+    /* The history and the backlogs share one reference. */
+    return (unsigned)(move->in_history || move->owed != NULL) + (unsigned)move->is_value;
 }
 
 /* An owed message can outlive its channel. */

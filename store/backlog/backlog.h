@@ -33,7 +33,8 @@ uint64_t backlogs_check(const struct backlogs *all);
 void backlogs_published(struct backlogs *all, const struct store_channel *c, struct store_msg *m);
 void backlogs_left_history(struct backlogs *all, const struct store_channel *c,
                            const struct store_msg *m);
-/* Call it before a refill puts the message of @e, from backlogs_messages(), back into the history. */
+/* Call it before a refill puts the message of @e, from backlogs_messages(), back into the history,
+ * which takes over its reference. */
 void backlogs_return_to_history(struct backlogs *all, uint8_t ns, struct msg_entry *e);
 /* Puts @clone in the place of the message of @e, from backlogs_messages(). The caller exchanges the references. */
 void backlogs_replace(struct backlogs *all, struct msg_entry *e, struct store_msg *clone);

@@ -1,7 +1,8 @@
 /* store/backlog/internal.h: the inside of a group's backlogs. Only the files of this folder may include it.
  * (1) A backlog has every owed message after its lowest claim and after `lost`. It may have earlier ones.
  * (2) A backlog lives while it has a claim or a message, and has a queue while it has a message.
- * (3) A tree's set has each message of its queues once, with one reference and the number of those queues.
+ * (3) A tree's set has each message of its queues once, with the number of those queues. It takes a
+ *     reference only when the message leaves the history, which spares each publish an atomic operation.
  * (4) A message that only backlogs have is in a list of its topic, by the node that the history no longer uses.
  * backlogs_check() asserts (2) to (4). */
 #ifndef DUN_STORE_BACKLOG_INTERNAL_H

@@ -38,11 +38,13 @@ static void count_alone(struct backlogs *all, uint8_t ns, struct backlog_topic *
                                              .messages = sign});
 }
 
-/* Moves the message of @e between the lists of its topic. Its queues are left to the caller. */
+/* Moves the message of @e between the lists of its topic. Its queues are left to the caller, and so is
+ * its reference if it returns to BACKLOG_IN_HISTORY. */
 static void file_under(struct backlogs *all, uint8_t ns, struct msg_entry *e,
                        enum backlog_standing standing)
 {
     if (e->standing == standing) return;
+    if (e->standing == BACKLOG_IN_HISTORY) (void)store_msg_ref(e->msg);
     uint64_t hash = store_name_hash(all->store, store_msg_origin(e->msg));
     struct backlog_topic *t = topic_of(all, hash);
     if (t == NULL) {
@@ -95,7 +97,7 @@ void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct sto
     }
     uint64_t before = tree->msgs.bytes + b->queue->msgs.bytes;
     if (e == NULL) {
-        e = msg_set_add(&tree->msgs, store_msg_ref(m));
+        e = msg_set_add(&tree->msgs, m);
         tree->bytes += store_msg_cost(m);
         if (m->owner == NULL) file_under(all, ns, e, BACKLOG_ALONE);
     }
@@ -117,11 +119,12 @@ static void take_out(struct backlogs *all, struct backlog_queue *q, uint64_t seq
     weigh(q, e, minus);
     backlog_rank(all, q);
     if (--e->backlogs == 0) {
-        all->group->shares[q->ns].removed += e->standing != BACKLOG_IN_HISTORY;
+        bool was_alone = e->standing != BACKLOG_IN_HISTORY;
+        all->group->shares[q->ns].removed += was_alone;
         file_under(all, q->ns, e, BACKLOG_IN_HISTORY);
         msg_set_remove(&tree->msgs, seq);
         tree->bytes -= store_msg_cost(m);
-        store_msg_unref(m);
+        if (was_alone) store_msg_unref(m);
     }
     charge_sets(all, q, before);
     if (q->msgs.count != 0) return;

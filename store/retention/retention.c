@@ -140,7 +140,7 @@ bool store_retention_add_oldest(const struct store *s, struct store_group *g,
         c->evicted = wanted;
         return false;
     }
-    struct store_msg *m = owed != NULL ? store_msg_ref(owed->msg) : store_old_msg_copy(old);
+    struct store_msg *m = owed != NULL ? owed->msg : store_old_msg_copy(old);
     if (owed != NULL) backlogs_return_to_history(g->backlogs, c->ns, owed);
     store_share_leave(g, c);
     store_channel_push_oldest(c, m);
