@@ -73,15 +73,15 @@ void store_group_move(struct store_group *to, struct store_group *from)
     backlogs_moved(to->backlogs, to);
 }
 
-struct store_use store_group_use(const struct store_group *g)
+/* Each operation needs it twice. */
+static inline __attribute__((always_inline)) struct store_use use_of(const struct store_group *g)
 {
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
     uint64_t state_bytes = g->values.bytes + session_table_bytes(g->sessions);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
     struct store_use use = {.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
                                      key_bytes + store_versions_bytes(&g->versions) + state_bytes +
-                                     tree_blocks_bytes(&g->blocks) +
-                                     backlogs_index_bytes(g->backlogs),
+                                     tree_blocks_bytes(&g->blocks),
                             .messages = g->messages,
                             .channels = g->channels.count - g->marks,
                             .keys = g->keys.map.count,
@@ -90,23 +90,28 @@ struct store_use store_group_use(const struct store_group *g)
                             .value_bytes = state_bytes,
                             .parked_bytes = g->parked.bytes};
     if (g->sessions == NULL) return use;
-    use.bytes += g->sessions->users.own_bytes;
+    use.bytes += g->sessions->users.own_bytes + backlogs_index_bytes(g->backlogs);
     use.user_bytes = g->sessions->users.bytes;
     use.exempt_bytes = g->sessions->exempt_bytes;
     return use;
+}
+
+struct store_use store_group_use(const struct store_group *g)
+{
+    return use_of(g);
 }
 
 struct store_use store_group_enter(struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);
     if (s->guard.begin != NULL) s->guard.begin(s->guard.ctx, group);
-    return store_group_use(&s->groups[group]);
+    return use_of(&s->groups[group]);
 }
 
 void store_group_leave(struct store *s, uint32_t group, struct store_use before)
 {
     DUN_ASSERT(group < s->group_count);
-    struct store_use now = store_group_use(&s->groups[group]);
+    struct store_use now = use_of(&s->groups[group]);
     s->total.bytes += now.bytes - before.bytes; /* may wrap on the way, not in the sum */
     s->total.messages += now.messages - before.messages;
     s->total.channels += now.channels - before.channels;

@@ -3,7 +3,11 @@
 
 #include "base/alloc.h"
 
-enum { RUN_MAX = 128, RUN_COST = 48 /* its share of the array, and of the allocator */ };
+enum {
+    RUN_MAX = 128,
+    PREFETCHED = 4,
+    RUN_COST = 48 /* its share of the array, and of the allocator */
+};
 
 struct msg_run {
     struct msg_entry *at;
@@ -104,6 +108,8 @@ struct msg_entry *msg_set_add(struct msg_set *set, struct store_msg *m)
     r->count++;
     r->at[p.index] = (struct msg_entry){.msg = m};
     set->count++;
+    /* The next publishes would otherwise wait for this part of a new run. */
+    if (r->count + PREFETCHED < r->cap) __builtin_prefetch(&r->at[r->count + PREFETCHED], 1);
     return &r->at[p.index];
 }
 
