@@ -46,10 +46,10 @@ static struct backlog *open_backlog(struct backlogs *all, struct dun_slice root,
                                     struct dun_slice filter)
 {
     uint8_t text[DUN_CHANNEL_MAX];
-    struct dun_slice name = dun_slice(text, root.len + filter.len);
-    if (filter.len == 0 || name.len > sizeof text) return NULL;
+    if (filter.len == 0 || root.len + filter.len > sizeof text) return NULL;
     memcpy(text, root.data, root.len);
     memcpy(text + root.len, filter.data, filter.len);
+    struct dun_slice name = dun_slice(text, root.len + filter.len);
     if (!pattern_in_tree(name) || pattern_kind_of(name) > PATTERN_VALID) return NULL;
     struct backlog *b = backlog_find(all, name);
     return b != NULL ? b : backlog_create(all, name);
