@@ -51,7 +51,7 @@ static bool is_alive(const struct holding *h, uint64_t time_ms, uint64_t now_ms)
 static void evict_to(struct holding *h, uint64_t bytes)
 {
     if (h->bytes <= bytes) return;
-    h->messages = bytes / (h->bytes / h->messages);
+    if (h->messages != 0) h->messages = bytes / (h->bytes / h->messages);
     h->bytes = bytes;
 }
 

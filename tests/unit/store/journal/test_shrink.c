@@ -96,6 +96,22 @@ static void only_the_loss_of_most_unexpired_messages_counts(void **state)
     }
 }
 
+static void two_limits_below_one_message_keep_nothing(void **state)
+{
+    (void)state;
+    struct store *before = store_with((struct settings){100, 200, 0, 0});
+    struct store *after = store_with((struct settings){100, 200, 2, 1});
+    struct dun_buf earlier = {0};
+    shrink_settings_write(before, &earlier);
+    struct shrink_census *census = shrink_census_begin(after, dun_buf_view(&earlier));
+    shrink_census_add(census, 0, dun_slice_str("a:1"), 0, (size_t)4 * KIB, true);
+    struct shrink_loss loss = shrink_census_end(census, 0);
+    assert_true(loss.before == 1 && loss.after == 0);
+    dun_buf_deinit(&earlier);
+    store_destroy(before);
+    store_destroy(after);
+}
+
 static void settings_that_are_cut_count_as_unknown(void **state)
 {
     (void)state;
@@ -224,6 +240,7 @@ int main(void)
         cmocka_unit_test(backlogs_count_as_history),
         cmocka_unit_test(most_of_the_bytes_or_of_the_owed_messages_count_too),
         cmocka_unit_test(only_the_loss_of_most_unexpired_messages_counts),
+        cmocka_unit_test(two_limits_below_one_message_keep_nothing),
         cmocka_unit_test(settings_that_are_cut_count_as_unknown),
         cmocka_unit_test(a_missing_namespace_is_a_loss_whatever_the_earlier_settings),
     };
