@@ -18,6 +18,7 @@ enum {
 
 struct store_cache {
     struct dun_map channels[DUN_GROUPS_MAX];
+    uint64_t watermarks[DUN_GROUPS_MAX];
     struct dun_list holders;
     uint64_t holder_count;
     uint64_t bytes, bytes_max;
@@ -52,6 +53,11 @@ void store_cache_show(struct store *s, bool shown)
 bool store_shows_cache(const struct store *s, uint32_t group)
 {
     return s->shown[group] != NULL;
+}
+
+uint64_t store_watermark(const struct store *s, uint32_t group)
+{
+    return s->shown[group] != NULL ? s->shown[group]->watermarks[group] : store_tree_head(s, group);
 }
 
 void store_cache_destroy(struct store *s)

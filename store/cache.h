@@ -61,6 +61,9 @@ void store_cache_append(struct store *s, struct store_cached *c, struct store_ms
 /* Takes those of the unbroken run @msgs that extend @c backwards. */
 void store_cache_extend(struct store *s, struct store_cached *c, struct store_msg *const *msgs,
                         uint32_t count);
+/* Reader. A tree's watermark is the offset up to which this peer has every message of it. At an edge, that
+ * holds only for the open channels that do not lag, and it is 0 while the voter sends none. */
+uint64_t store_watermark(const struct store *s, uint32_t group);
 /* Returns a notice at the present position of @channel, which is open. It has one reference. */
 struct store_msg *store_cache_notice(const struct store *s, struct dun_slice channel,
                                      enum store_msg_kind kind);

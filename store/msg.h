@@ -14,7 +14,9 @@ enum store_msg_kind {
     STORE_MSG_PUBLISHED,
     STORE_MSG_JUMPED, /* the channel goes on after prev_seq in epoch */
     STORE_MSG_PASSED, /* in a tree, it had no message after prev_seq, up to passed_seq */
-    STORE_MSG_MISSED  /* messages with skip_history may be missing */
+    STORE_MSG_MISSED, /* messages with skip_history may be missing */
+    STORE_MSG_WATERMARK, /* the channel's tree has the watermark passed_seq in epoch; see cache.h */
+    STORE_MSG_LAG        /* store_position.lags of the channel has changed */
 };
 
 struct store_msg {
@@ -32,7 +34,7 @@ struct store_msg {
     struct dun_list_node fifo;   /* older messages come first */
     struct store_channel *owner; /* whose ring holds it; NULL when not retained */
     uint16_t channel_len;
-    unsigned kind : 2; /* enum store_msg_kind */
+    unsigned kind : 3; /* enum store_msg_kind */
     bool skipped : 1;  /* a copy that ends a round in which the subscriber has missed messages */
     /* The store had forgotten the channel, or never known it, so prev_seq may be too high. */
     bool prev_guessed : 1;

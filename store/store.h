@@ -182,6 +182,7 @@ struct store_position {
         cached; /* it is that of an edge's cache; epoch 0: the channel is not open, or not loaded */
     bool partial; /* the edge's voter may have messages below first_seq; a round has more pages */
     bool absent;  /* a tree has no such channel */
+    bool lags;    /* in an edge's cache: the watermark does not cover this channel */
     /* In a page of a tree: what is missing was in a dropped channel, which may not have matched. */
     bool forgotten;
 };

@@ -245,6 +245,12 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
     case SESSION_UNSUBSCRIBE:
     case SESSION_RELEASE:
     case SESSION_CLEAR: return apply_fenced(run, e);
+    case SESSION_SAVE_WINDOW:
+    case SESSION_SAVE_OFFERED:
+    case SESSION_BUSY:
+    case SESSION_REPLACE:
+    case SESSION_WINDOW:
+    case SESSION_ADOPTED:
     case SESSION_TAKEN_OVER:
     case SESSION_REMOVED:
     case SESSION_RETIRED:

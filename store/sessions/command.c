@@ -34,6 +34,14 @@ static const struct fields {
     [SESSION_RESUMED] = {{AT(conn), AT(flags), AT(seq), AT(sent_to)}, {0}},
     [SESSION_LENT] = {{AT(conn), AT(id), AT(slot), AT(lease), AT(seq), AT(sent_to)}, {0}},
     [SESSION_RECALLED] = {{AT(conn), AT(id), AT(slot)}, {0}},
+    [SESSION_SAVE_WINDOW] = {{AT(conn), AT(id), AT(flags), AT(seq), AT(sent_to)}, {AT(window)}},
+    [SESSION_WINDOW] = {{AT(conn), AT(id), AT(sent_to)}, {AT(window)}},
+    [SESSION_SAVE_OFFERED] = {{AT(conn), AT(id), AT(flags), AT(seq), AT(slot), AT(lease)},
+                              {AT(window)}},
+    [SESSION_ADOPTED] = {{AT(conn), AT(id), AT(slot), AT(lease)}, {AT(window)}},
+    [SESSION_BUSY] = {{AT(conn), AT(id), AT(options)}, {0}},
+    [SESSION_REPLACE] = {{AT(worker), AT(flags), AT(expiry_s), AT(delay_s), AT(conn)},
+                         {AT(peer), AT(user), AT(client), AT(will)}},
 };
 #undef AT
 
@@ -62,6 +70,21 @@ bool session_entry_read(struct mp_reader *r, struct session_entry *out)
     for (size_t i = 0; i < TEXTS_MAX && f->texts[i] != 0; i++)
         *(struct dun_slice *)(base + f->texts[i]) = mp_read_bytes(r, DUN_PAYLOAD_MAX);
     return mp_ok(r);
+}
+
+void session_delivery_write(struct dun_buf *window, struct session_delivery d)
+{
+    mp_write_uint(window, d.offset);
+    mp_write_uint(window, (uint64_t)d.packet_id << 1 | d.is_value);
+}
+
+bool session_delivery_read(struct mp_reader *window, struct session_delivery *out)
+{
+    if (mp_at_end(window)) return false;
+    uint64_t offset = mp_read_uint(window), rest = mp_read_uint(window);
+    window->failed |= offset == 0 || rest >> 1 > UINT16_MAX;
+    *out = (struct session_delivery){offset, (uint16_t)(rest >> 1), (rest & 1) != 0};
+    return mp_ok(window);
 }
 
 struct dun_slice session_channel(struct dun_slice root, uint64_t worker, char out[DUN_CHANNEL_MAX])

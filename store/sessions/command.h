@@ -14,6 +14,7 @@ enum {
     SESSION_CLIENT_MAX = 1024, /* bytes of a client id */
     SESSION_FILTER_MAX = 2 * DUN_CHANNEL_MAX,
     SESSION_SUBS_BYTES_MAX = 960 << 10, /* of a session, so that one command can name them all */
+    SESSION_WINDOW_MAX = 1024, /* deliveries in one entry */
     SESSION_SLOTS = 32,                 /* of a share */
     SESSION_MEMBERS_MAX = 1024 /* a share with so many connected members takes no new one */
 };
@@ -49,6 +50,14 @@ enum session_entry_type {
     SESSION_LENT,
     SESSION_RECALLED, /* the holder is to return the slot after its last acknowledgement */
     SESSION_PRUNE,    /* a command, from FORMAT_PRUNE on; see list.h */
+    /* The rest need FORMAT_WINDOWS. */
+    SESSION_SAVE_WINDOW, /* as SAVE; up to `sent_to`, only the messages in `window` are unacknowledged */
+    SESSION_WINDOW,      /* a notice with what that has saved, right after its SUBSCRIBE */
+    /* As SAVE_SLOT. The slot's messages up to `seq` were offered, and this member still has `window`. */
+    SESSION_SAVE_OFFERED,
+    SESSION_ADOPTED, /* a notice: the slot's holder is to send `window`, which another member has left */
+    SESSION_BUSY, /* the member `id` has changed `options` times; while that is odd, it wants no slots */
+    SESSION_REPLACE, /* as ATTACH, if the session's last connection is `conn`; see apply.h */
     SESSION_ENTRY_TYPES
 };
 
@@ -72,7 +81,19 @@ struct session_entry {
     uint64_t seq, sent_to; /* offsets; the store lowers them to the tree's head */
     struct dun_slice peer, user, client, filter;
     struct dun_slice will; /* an encoded publish (store/op.h) to the same tree, or empty */
+    struct dun_slice window; /* deliveries in the order of their sending; see below */
 };
+
+/* A message that a client has not acknowledged. */
+struct session_delivery {
+    uint64_t offset;
+    uint16_t packet_id; /* 0: it was not sent yet */
+    bool is_value;      /* it was sent as a retained message */
+};
+
+void session_delivery_write(struct dun_buf *window, struct session_delivery d);
+/* Returns as session_entry_read(). */
+bool session_delivery_read(struct mp_reader *window, struct session_delivery *out);
 
 /* What a subscription counts towards SESSION_SUBS_BYTES_MAX. No entry about it or a slot is longer. */
 static inline uint32_t session_sub_bytes(struct dun_slice filter)

@@ -119,6 +119,8 @@ struct hub_ops {
     bool (*stalled)(struct session *s, uint32_t ms);
     /* Whether the client of @s has sent input that the worker has yet to read. May be NULL. */
     bool (*input_waits)(struct session *s);
+    /* Whether the client of @s has closed or reset its connection. May be NULL. */
+    bool (*has_hung_up)(struct session *s);
     /* Appends the name in the verified certificate of an MQTT client, or nothing if it has no name.
      * Returns false if there is no such certificate, or if it was taken before. May be NULL. */
     bool (*take_certificate)(struct session *s, struct dun_buf *name);
