@@ -25,9 +25,11 @@
 
 /* 3. Subscribe with access_decide(), sub_create() and sub_start(). The hub calls started(), and then
  * sends the messages itself. To bound what a client has not acknowledged, limit messages with
- * precede(), may_send() and sub_wake(), or bytes with probe() and flow_confirm(). */
+ * precede(), may_send() and sub_wake(), or bytes with probe() and flow_confirm(). To give a client
+ * one order across its cursors in a tree, implement struct protocol_order. */
 #include "transport/hub/access/access.h"
 #include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/sub.h"
 
 /* The reason to give if sub_create() finds no room. It fits into a WebSocket's close frame. */

@@ -50,6 +50,7 @@ void hub_deinit(struct hub *h)
     large_trim(&h->large);
     dun_blob_unref(h->parts_encoded.blob);
     dun_free(h->pending.slots);
+    dun_buf_deinit(&h->order.deferred);
     dun_buf_deinit(&h->replies);
     dun_buf_deinit(&h->scratch);
     dun_buf_deinit(&h->body);

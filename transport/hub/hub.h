@@ -20,6 +20,7 @@
 #include "base/ip.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/min_heap.h"
 #include "base/prng.h"
 #include "base/rate.h"
 #include "store/internal_channels.h"
@@ -247,6 +248,14 @@ struct hub_channels {
     uint64_t sub_count;
 };
 
+/* See cursor/order.h. */
+struct hub_order {
+    uint32_t cursors, group; /* the fields below count only while there are such cursors */
+    uint64_t watermark;
+    struct dun_min_heap waiters;
+    struct dun_buf deferred; /* within hub_deliver(): of struct store_msg *, with references */
+};
+
 /* The publishes of broadcasts and pipelined batches that a peer has in flight in one group. */
 struct hub_bulk {
     atomic_uint count, bytes;
@@ -319,6 +328,7 @@ struct hub {
 
     /* ---- cursor/ ---- */
     struct hub_channels channels;
+    struct hub_order order;
     struct holds holds;
     struct coalesce coalesce; /* output that waits for more */
     struct conflation conflation;

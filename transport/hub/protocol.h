@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "cluster/node.h"
 
+struct protocol_order;
 struct session;
 struct sub;
 struct sub_gap;
@@ -107,6 +108,8 @@ struct protocol {
     void (*passed)(struct sub *sub, const struct sub_gap *gap);
     /* Returns true if the store keeps a backlog for @sub (store/backlog/README.md). May be NULL. */
     bool (*has_backlog)(const struct sub *sub);
+    /* See cursor/order.h. It needs may_send() and passed(). NULL: its cursors are independent. */
+    const struct protocol_order *order;
     /* Called between two messages, about once in SESSION_STRIDE bytes of output. May be NULL. */
     void (*stride)(struct session *s);
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no

@@ -86,8 +86,8 @@ struct session {
         const struct session_extra *extra;
         struct session_extra *own_extra;
     };
-    struct dun_slist subs; /* newest first; see sub_first() */
-    struct dun_slist out;  /* chunks of unsent output */
+    struct sub *subs;     /* newest first; see sub_first() */
+    struct dun_slist out; /* chunks of unsent output */
     struct dun_list_node in_wheel;
     struct dun_slist_node in_dirty, in_lagging;
     void *user_share;              /* see login_decide() */

@@ -107,6 +107,11 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
     sub_paged(b->sub);
 }
 
+static void retry_backfill(struct pager *p)
+{
+    sub_lag(DUN_CONTAINER(p, struct backfill, pager)->sub);
+}
+
 bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
 {
     struct hub *h = sub->owner->hub;
@@ -115,6 +120,7 @@ bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
             pager_create(sub->owner, &h->pages.backfills, sizeof(struct backfill));
         sub->extra->pager->pages = pages_create(&h->pages.backfills);
         sub->extra->pager->waiter.done = on_page;
+        sub->extra->pager->retry = retry_backfill;
         if (!sub_is_placing(sub)) sub_set_state(sub, CURSOR_PAGES);
     }
     struct backfill *b = backfill_of(sub);

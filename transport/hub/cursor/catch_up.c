@@ -150,10 +150,7 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
         more = catch_up_by(sub, msgs[i], pos->epoch);
         spent += more;
     }
-    if (sub->seq >= pos->seq && sub->repeats)
-        round_repeat_values(sub);
-    else if (sub->seq >= pos->seq)
-        sub_set_state(sub, CURSOR_LIVE);
+    if (sub->seq >= pos->seq) sub_set_state(sub, CURSOR_LIVE);
     if (more == 0) {
         session_close(s, HUB_CLOSE_UNSUITED);
     } else if (i == hole && hole < count) {

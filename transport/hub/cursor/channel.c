@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "store/cache.h"
 #include "transport/hub/cursor/cursor.h"
+#include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/log/budget.h"
 #include "transport/hub/log/log.h"
@@ -138,8 +139,8 @@ static void end_opening(struct hub *h, struct opening *o)
 
 static void wake_cursors(const struct hub_channel *c)
 {
-    for (const struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
-        if (sub_is_behind(sub)) hub_lag(sub->owner);
+    for (struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
+        if (sub_is_behind(sub)) sub_lag(sub);
 }
 
 static void on_opened(struct waiter *w, bool ok, const struct log_page *page)
@@ -198,6 +199,7 @@ static void compare_all(const struct hub_channel *c)
 static void bind_channels_again(struct hub *h, const struct log_source *old)
 {
     struct dun_buf refused = {0};
+    order_resync(h);
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         if (old != NULL && c->log.source != old) continue;
         struct hub_log log = hub_log_of(h, c->ns, hub_channel_name(c));

@@ -17,7 +17,6 @@ struct sub_extra {
     struct dun_blob *filter;    /* of messages, see filter.h; NULL: it gets all */
     struct dun_blob *chan_info; /* JSON of its token; NULL = none */
     struct dun_blob *data;      /* JSON for the answer to its subscribe; likewise */
-    uint64_t repeats_after;     /* the round that it owes has only the values after this offset */
 };
 
 /* Where the next message of a subscription comes from. sub.c has the table of legal moves. */
@@ -44,7 +43,7 @@ struct sub_owed {
 };
 
 struct sub {
-    struct dun_slist_node in_session;
+    struct sub *next, *previous; /* in its session, which has room for only one pointer */
     struct session *owner;
     struct hub_channel *channel;
     struct dun_list_node in_channel;
@@ -65,7 +64,6 @@ struct sub {
     bool paused : 1;    /* may_send() has refused a message; see sub_wake() */
     bool polls : 1;     /* as in struct sub_resume */
     bool deletions : 1; /* as in struct sub_options */
-    bool repeats : 1;   /* it owes a round; see sub_repeat_values() */
     bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
 };
 
@@ -73,6 +71,11 @@ struct sub {
 static inline bool sub_is_plain(const struct sub *sub)
 {
     return !sub->owed.gaps && !sub->owed.numbers;
+}
+
+static inline bool sub_is_ordered(const struct sub *sub)
+{
+    return sub->owner->proto->order != NULL;
 }
 
 static inline bool sub_has_backlog(const struct sub *sub)
@@ -132,7 +135,7 @@ static inline uint64_t sub_after_gap(const struct sub *sub, const struct store_p
 
 /* Returns true if @s has a subscription to a feed's channel, or without @feed, to any other. */
 bool sub_any_in(const struct session *s, bool feed);
-bool sub_any_behind(const struct session *s);
+bool sub_any_behind(const struct session *s); /* may be true in vain for a protocol with an order */
 /* Reads up to @max messages from the log, or until it is caught up or the client has enough to
  * read; returns the work done: messages and HUB_PUMP_UNITs of bytes, at least 1. The
  * subscription may be gone afterwards. */
@@ -150,6 +153,7 @@ void sub_fall_behind(struct sub *sub);
 struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
 /* Gives @whole, whose struct parts has room, a cursor in the log @name. Fails as sub_create(). */
 bool sub_add_part(struct sub *whole, struct dun_slice name);
+void sub_lag(struct sub *sub);        /* as hub_lag(), because @sub can go on */
 void sub_unpark(struct sub *sub);     /* frees sub->extra->parked, if it is set */
 void sub_drop_pager(struct sub *sub); /* only while it is being placed */
 /* Its pager has got a page, or has failed. Lets its subscribe or its cursor go on, which may end it. */

@@ -6,16 +6,21 @@
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/batch.h"
+#include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/send.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
+
+#include <stdlib.h>
 
 enum {
     /* Messages that follow each other in a channel are encoded into one piece, and cost each
      * subscriber as much as one. */
     RUN_MAX = 64,
     RUN_BYTES_MAX = 16 << 10,
-    RUN_SUBSCRIBERS_MIN = 4
+    RUN_SUBSCRIBERS_MIN = 4,
+    /* Beyond so many messages in one batch, ordered cursors fall behind, and read their logs. */
+    DEFERRED_MAX = 16384
 };
 
 /* ---- one cursor ---- */
@@ -196,6 +201,10 @@ static void sub_take_notice(struct sub *sub, const struct store_msg *notice)
 {
     DUN_ASSERT(store_msg_is_notice(notice));
     if (sub->state == CURSOR_PLACING) return;
+    if (notice->kind == STORE_MSG_LAG) {
+        if (sub_is_ordered(sub)) sub_fall_behind(sub);
+        return;
+    }
     if (notice->kind == STORE_MSG_MISSED) {
         if (!sub->owner->quiet) sub_interrupt(sub, HUB_GAP_EXPIRED);
         return;
@@ -221,13 +230,24 @@ static void sub_take_notice(struct sub *sub, const struct store_msg *notice)
 
 /* ---- all cursors of a channel ---- */
 
-static void offer_to_each(struct hub_channel *c, struct store_msg *m)
+static void offer_to_each(struct hub *h, struct hub_channel *c, struct store_msg *m)
 {
     struct hub_encoded encoded = {0};
+    bool may_defer =
+        h->order.cursors != 0 && h->order.deferred.len < DEFERRED_MAX * sizeof(struct store_msg *);
+    bool defers = false;
     /* An offer may end this subscription, never another. */
-    DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
-        if (sub->state != CURSOR_PLACING) sub_offer(sub, m, &encoded);
+    DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel) {
+        if (sub->state == CURSOR_PLACING) continue;
+        if (may_defer && sub_is_ordered(sub) && sub->owner->sub_count > 1)
+            defers = true;
+        else
+            sub_offer(sub, m, &encoded);
+    }
     hub_encoded_deinit(&encoded);
+    if (defers)
+        dun_buf_add(&h->order.deferred, &(struct store_msg *){store_msg_ref(m)},
+                    sizeof(struct store_msg *));
 }
 
 static struct dun_slice channel_of(const struct store_msg *m)
@@ -268,7 +288,7 @@ static void offer_to_all(struct hub *h, struct hub_channel *c, struct store_msg 
     bool done = n > 1 && sub_offer_run(c, msgs, n);
     for (uint32_t i = 0; i < n && c != NULL; i++) {
         if (!done) {
-            offer_to_each(c, msgs[i]);
+            offer_to_each(h, c, msgs[i]);
             if (i + 1 == n && !keeps_last) break;
             c = hub_find(h, channel_of(msgs[i])); /* it ends with its subscriptions */
         }
@@ -282,6 +302,7 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
 {
     struct hub_channel *c = hub_find(h, channel_of(msgs[0]));
     if (c == NULL || c->has_parts) return 1; /* a key may look like a wildcard */
+    if (msgs[0]->kind == STORE_MSG_WATERMARK) return 1;
     if (store_msg_is_notice(msgs[0])) {
         DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
             sub_take_notice(sub, msgs[0]);
@@ -300,17 +321,50 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
     return n;
 }
 
-void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
+static void deliver_to_patterns(struct hub *h, struct store_msg *const *msgs, uint32_t count)
 {
-    if (h->channels.by_name.count == 0) return;
-    for (uint32_t i = 0; i < count;)
-        i += deliver(h, msgs + i, count - i);
-    if (count == 0 || msgs[0]->is_alias) return; /* an alias matches no further pattern */
     struct tree_commits commits = {.msgs = msgs, .count = count};
     struct store_msg *const *aliases;
     for (uint32_t n; (n = tree_reader_match(&h->sources.trees, &commits, &aliases)) != 0;)
         for (uint32_t i = 0; i < n;)
             i += deliver(h, aliases + i, n - i);
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    uint64_t x = (*(struct store_msg *const *)a)->seq, y = (*(struct store_msg *const *)b)->seq;
+    return (x > y) - (x < y);
+}
+
+/* See (2) of order.h. A cursor that has had its offer already ignores this one. */
+static void offer_deferred(struct hub *h)
+{
+    struct store_msg **msgs = (struct store_msg **)(void *)h->order.deferred.data;
+    size_t count = h->order.deferred.len / sizeof(struct store_msg *);
+    qsort((void *)msgs, count, sizeof(struct store_msg *), by_offset);
+    for (size_t i = 0; i < count; i++) {
+        struct hub_channel *c = hub_find(h, channel_of(msgs[i]));
+        struct hub_encoded encoded = {0};
+        for (struct sub *sub = sub_first_in(c), *next; sub != NULL; sub = next) {
+            next = sub_next_in_channel(sub);
+            if (sub->state != CURSOR_PLACING && sub_is_ordered(sub))
+                sub_offer(sub, msgs[i], &encoded);
+        }
+        hub_encoded_deinit(&encoded);
+        store_msg_unref(msgs[i]);
+    }
+    h->order.deferred.len = 0;
+}
+
+void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
+{
+    if (h->channels.by_name.count == 0 || count == 0) return;
+    for (uint32_t i = 0; i < count;)
+        i += deliver(h, msgs + i, count - i);
+    if (!msgs[0]->is_alias)
+        deliver_to_patterns(h, msgs, count); /* an alias matches no further pattern */
+    if (h->order.cursors != 0) order_advance(h, msgs, count);
+    if (h->order.deferred.len != 0) offer_deferred(h);
 }
 
 /* Lets the cursors of @c catch up unless they are at the end of the log. With @offered_all, they have
@@ -324,7 +378,7 @@ static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_a
         /* An edge may learn that a key was in another partition before it has the next message. */
         bool at_end = sub->seq == span.pos.seq && sub->seq >= span.pos.moved_seq;
         bool level = offered_all ? sub->seq >= span.read_from : at_end;
-        if (sub->epoch != span.pos.epoch || !level) sub_fall_behind(sub);
+        if (sub->epoch != span.pos.epoch || !level || sub_is_ordered(sub)) sub_fall_behind(sub);
     }
 }
 
@@ -348,6 +402,7 @@ uint64_t hub_conflate(struct hub *h)
 
 void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
 {
+    if (groups[h->order.group]) order_resync(h);
     for (uint32_t g = 0; g < h->options->group_count; g++)
         if (groups[g]) hub_log_resync(h, g);
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))

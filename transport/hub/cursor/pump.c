@@ -2,7 +2,9 @@
  * the cursors of a session. The declarations are in hub.h. */
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/send.h"
 
 enum { WALK_BUDGET = 2048 /* the work of walks through trees in one call of hub_pump() */ };
 
@@ -83,6 +85,28 @@ static uint32_t serve(struct session *s, uint32_t budget)
     return budget;
 }
 
+bool order_can_catch_up(const struct sub *sub)
+{
+    return !sub->paused && is_ready(sub);
+}
+
+/* As serve(), for a protocol that chooses among its cursors itself. */
+static uint32_t serve_in_order(struct session *s, uint32_t budget)
+{
+    while (!s->blocked && s->phase == SESSION_OPEN) {
+        uint32_t max = budget;
+        struct sub *sub = s->proto->order->next(s, &max);
+        if (sub == NULL) break;
+        if (budget == 0 || s->out_bytes >= send_room(sub)) {
+            hub_lag(s);
+            break;
+        }
+        uint32_t spent = sub_catch_up(sub, max);
+        budget -= spent < budget ? spent : budget;
+    }
+    return budget;
+}
+
 bool hub_pump(struct hub *h)
 {
     uint32_t budget = HUB_PUMP_BUDGET;
@@ -92,7 +116,8 @@ bool hub_pump(struct hub *h)
     const struct dun_slist_node *last = dun_slist_last(&h->sessions.lagging);
     while (!dun_slist_empty(&h->sessions.lagging) && budget > 0) {
         struct dun_slist_node *n = dun_slist_pop(&h->sessions.lagging);
-        budget = serve(DUN_CONTAINER(n, struct session, in_lagging), budget);
+        struct session *s = DUN_CONTAINER(n, struct session, in_lagging);
+        budget = s->proto->order != NULL ? serve_in_order(s, budget) : serve(s, budget);
         if (n == last) break;
     }
     return hub_pump_due(h);

@@ -6,6 +6,7 @@
 #include "store/tree_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/warn.h"
+#include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/send.h"
 #include "transport/hub/log/log.h"
@@ -145,19 +146,6 @@ static void follow_pass(struct round *r)
     }
 }
 
-/* Ends the round before a stretch that the history has lost, since only the cursor reads the backlog. The
- * values that the round has left out may have had QoS 0, so those follow in another. */
-static void leave_to_backlog(struct round *r)
-{
-    if (r->owed > r->after && !r->sub->repeats) {
-        r->sub->repeats = true;
-        sub_extra(r->sub)->repeats_after = r->after;
-    }
-    r->top = r->after;
-    r->more = false;
-    r->ends_early = true;
-}
-
 /* The history has lost messages of the pass, up to @gone. Returns false if the round must end. */
 static bool skip_loss(struct round *r, uint64_t gone)
 {
@@ -167,10 +155,6 @@ static bool skip_loss(struct round *r, uint64_t gone)
         "if this recurs, raise history_meta_ttl or store.max_memory"};
     const struct hub_channel *c = r->sub->channel;
     uint64_t end;
-    if (r->kind == LOG_NO_ROUND && sub_has_backlog(r->sub)) {
-        leave_to_backlog(r);
-        return true;
-    }
     if (r->kind == LOG_ROUND_CHANGES) hub_warn(r->sub->owner->hub, &restarted, hub_channel_name(c));
     if (!r->is_first || r->kind == LOG_ROUND_CHANGES ||
         !hub_is_pattern(c->ns, hub_channel_name(c)) || !rules_round_outlasts_history())
@@ -249,14 +233,21 @@ static struct log_range next_range(const struct round *r)
     return range;
 }
 
+/* Such a pass sends nothing, and only finds out whether the history has lost a part of its range. */
+static bool is_probe(const struct round *r)
+{
+    return r->kind == LOG_NO_ROUND && sub_is_ordered(r->sub);
+}
+
 /* Returns false if the page cannot be asked for now. It may also be there at once. */
 static bool ask_page(struct round *r)
 {
     drop_pages(r);
-    if (r->kind == LOG_NO_ROUND && read_page(r, next_range(r))) return true;
+    if (r->kind == LOG_NO_ROUND && !is_probe(r) && read_page(r, next_range(r))) return true;
     if (r->kind == LOG_NO_ROUND && r->sub->owed.conflated)
         begin_pass(r, LOG_ROUND_NEWEST, r->after, r->top);
     struct log_range range = next_range(r);
+    if (is_probe(r)) range.count_max = 1;
     return pager_fetch(&r->pager, cursor_of(r)->channel, &range);
 }
 
@@ -301,7 +292,7 @@ static struct store_msg *peek(struct round *r)
             if (!log_is_hole(p->msgs[r->at]) && is_wanted(r, p->msgs[r->at])) return p->msgs[r->at];
         if (r->kind == LOG_NO_ROUND) r->after = p->to;
     }
-    if (!r->more && r->is_first && !r->ends_early) follow_pass(r);
+    if (!r->more && r->is_first && !sub_is_ordered(r->sub)) follow_pass(r);
     return NULL;
 }
 
@@ -321,6 +312,9 @@ static bool take_page(struct round *r, const struct log_page *page)
     if (pos->epoch == 0) return false;
     if (pos->epoch != r->epoch) {
         r->loss = HUB_GAP_EPOCH_CHANGED;
+    } else if (is_probe(r)) {
+        r->more = false;
+        if (pos->first_seq > r->after + 1) begin_pass(r, LOG_ROUND_VALUES, r->after, r->top);
     } else if (pos->first_seq > r->after + 1) {
         if (!skip_loss(r, pos->first_seq - 1)) r->loss = sub_gap_reason(pos);
     } else if (r->kind == LOG_NO_ROUND ? pos->seq <= r->after || pos->seq > r->top
@@ -354,12 +348,18 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
     if (!wait_is_pending(w)) sub_paged(r->sub);
 }
 
+static void retry_round(struct pager *p)
+{
+    sub_lag(DUN_CONTAINER(p, struct round, pager)->sub);
+}
+
 struct round *round_begin(struct sub *sub, enum log_round kind, uint64_t epoch, uint64_t after,
                           uint64_t top)
 {
     struct round *r = round_get(sub);
     DUN_ASSERT(!sub_is_in_round(sub) && r->pager.pages == NULL && r->pager.held == NULL);
     r->pager.waiter.done = on_page;
+    r->pager.retry = retry_round;
     r->epoch = epoch;
     begin_pass(r, kind, after, top);
     return r;
@@ -373,11 +373,15 @@ bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
     return ask_page(r);
 }
 
-void round_repeat_values(struct sub *sub)
+void order_begin_round(struct sub *sub, uint64_t after, uint64_t top, bool if_lost)
 {
-    sub->repeats = false;
-    round_begin(sub, LOG_ROUND_VALUES, sub->epoch, sub->extra->repeats_after, sub->seq)->is_first =
-        true;
+    uint64_t end;
+    sub_set_state(sub, CURSOR_LOG);
+    sub->paused = false;
+    struct round *r =
+        round_begin(sub, if_lost ? LOG_NO_ROUND : LOG_ROUND_VALUES, sub->epoch, after, top);
+    r->is_first = true;
+    r->more = after < top && (!if_lost || is_off_log(r, after, &end));
 }
 
 enum round_start round_start_of(const struct sub *sub)
@@ -402,7 +406,9 @@ static void narrow_socket(struct round *r, bool narrow)
     struct session *s = r->sub->owner;
     if (r->narrowed == narrow || s->hub->ops.limit_unsent == NULL) return;
     r->narrowed = narrow;
-    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+    /* Ordered cursors may be thousands, but send one round at a time. */
+    for (const struct sub *sub = sub_first(s); sub != NULL && !sub_is_ordered(sub);
+         sub = sub_next(sub))
         narrow |= sub->channel->ns->conflation_ms != 0 ||
                   (round_of(sub) != NULL && round_of(sub)->narrowed);
     s->hub->ops.limit_unsent(s, narrow ? CONFLATE_UNSENT_MAX : 0);
@@ -446,12 +452,14 @@ static void finish_round(struct round *r)
     if (r->skipped) hub_warn(sub->owner->hub, &skipped, hub_channel_name(sub->channel));
     if (r->is_first) counter_add(&sub->owner->hub->counters, COUNTER_ROUNDS, 1);
     sub_skip_to(sub, r->epoch, last_offset(r));
+    if (sub_is_ordered(sub))
+        sub->owner->proto->order->round_ended(sub, r->owed > r->top ? r->owed : 0);
     narrow_socket(r, false);
     drop_pages(r);
     replace(&r->pager.visited, NULL);
     replace(&r->pager.held, NULL);
     r->kind = LOG_NO_ROUND;
-    r->is_first = r->skipped = r->ends_early = false;
+    r->is_first = r->skipped = false;
     if (sub->owed.conflated) return; /* it still needs the floor */
     sub_set_state(sub, parts_of(r) != NULL ? CURSOR_PARTS : CURSOR_LOG);
     if (sub->state == CURSOR_PARTS) release_idle_parts(sub->extra->parts);
@@ -491,11 +499,6 @@ bool sub_is_in_round(const struct sub *sub)
 {
     const struct round *r = round_of(sub);
     return r != NULL && (r->is_first || r->kind != LOG_NO_ROUND);
-}
-
-bool sub_owes_values(const struct sub *sub)
-{
-    return sub->repeats || sub_is_in_round(sub);
 }
 
 uint64_t sub_offset_of(const struct sub *sub, const struct store_msg *m)

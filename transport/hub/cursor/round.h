@@ -6,8 +6,7 @@
  * - A stretch then has the messages that followed, in their order, up to the last such replacement. A
  *   pattern's stretches go on until its log in memory reaches back to them.
  * - If the history has lost a part of a pattern's stretch, a pass of the changed channels takes its place.
- *   For a subscription with a backlog, the round ends there instead.
- * A pattern over a feed (parts.h) does all this part by part.
+ * A pattern over a feed (parts.h) does all this part by part. An ordered cursor (order.h) has only the first pass.
  *
  * A conflated cursor that is far behind gets a pass of the newest messages in the tree. Those may be
  * newer than its range, and are then repeated later. They too go out by name. In the order of offsets, a
@@ -27,8 +26,6 @@
  * subscribe that is parked. Returns false if they cannot be asked for now. */
 bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top);
 
-/* Begins the round that sub_repeat_values() has asked for. Its top is the position of the cursor. */
-void round_repeat_values(struct sub *sub);
 enum round_start { ROUND_FAILED, ROUND_EMPTY, ROUND_HAS_VALUES };
 
 enum round_start round_start_of(const struct sub *sub);
@@ -55,7 +52,6 @@ struct round {
     bool more;            /* another page follows */
     bool holds_value;     /* pager.held is from the first pass */
     bool skipped;         /* see (2) */
-    bool ends_early;      /* its cursor goes on from a backlog */
     bool is_early;        /* the batch is the early messages of a window, and may still grow */
     bool narrowed;        /* the socket takes little output */
     enum hub_gap loss;

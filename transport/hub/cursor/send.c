@@ -40,7 +40,7 @@ bool sub_has_room(struct sub *sub, const struct store_msg *m)
 
 void sub_wake(struct sub *sub)
 {
-    if (sub->paused) hub_lag(sub->owner);
+    if (sub->paused) sub_lag(sub);
     sub->paused = false;
 }
 

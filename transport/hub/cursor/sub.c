@@ -13,8 +13,11 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/log/log.h"
+
+enum { SCAN_MAX = 32 /* cursors that cost less to compare than to hash a name */ };
 
 static const struct sub_extra no_extra;
 
@@ -102,20 +105,18 @@ void sub_set_state(struct sub *sub, enum cursor_state next)
     sub_check(sub);
 }
 
+void sub_lag(struct sub *sub)
+{
+    if (sub_is_ordered(sub)) sub->owner->proto->order->due(sub);
+    hub_lag(sub->owner);
+}
+
 void sub_fall_behind(struct sub *sub)
 {
     if (sub->state == CURSOR_PLACING) return;
     if (sub->state == CURSOR_LIVE) sub_set_state(sub, CURSOR_LOG);
     if (sub->state == CURSOR_VALUES) sub->extra->pager->news = true;
-    hub_lag(sub->owner);
-}
-
-void sub_repeat_values(struct sub *sub)
-{
-    DUN_ASSERT(sub->owed.restart && !sub->owed.conflated && sub->state != CURSOR_PLACING);
-    sub->repeats = true;
-    if (sub->extra->repeats_after != 0) sub_extra(sub)->repeats_after = 0;
-    sub_fall_behind(sub);
+    sub_lag(sub);
 }
 
 void sub_paged(struct sub *sub)
@@ -125,7 +126,7 @@ void sub_paged(struct sub *sub)
     if (subscribe != NULL)
         subscribe->done(subscribe, true, NULL);
     else
-        hub_lag(sub->owner);
+        sub_lag(sub);
 }
 
 /* ---- life ---- */
@@ -178,6 +179,14 @@ void sub_drop_data(struct sub *sub)
 
 struct sub *sub_find(const struct session *s, struct dun_slice channel)
 {
+    /* A session may have thousands of cursors, and then the channel's list is usually the shorter one. */
+    const struct hub_channel *c = s->sub_count > SCAN_MAX ? hub_find(s->hub, channel) : NULL;
+    if (s->sub_count > SCAN_MAX && (c == NULL || (c->sub_count < s->sub_count && !c->is_part))) {
+        struct sub *sub = sub_first_in(c);
+        while (sub != NULL && sub->owner != s)
+            sub = sub_next_in_channel(sub);
+        return sub;
+    }
     for (struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
         if (dun_slice_eq(hub_channel_name(sub->channel), channel)) return sub;
     return NULL;
@@ -192,6 +201,7 @@ bool sub_any_in(const struct session *s, bool feed)
 
 bool sub_any_behind(const struct session *s)
 {
+    if (s->proto->order != NULL) return sub_first(s) != NULL;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
         if (sub_is_behind(sub)) return true;
     return false;
@@ -228,8 +238,11 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     settle_owed(sub, c->history);
     sub_renew(sub, o);
     if (o->data.len > 0) dun_blob_set(&sub_extra(sub)->data, o->data);
-    dun_slist_prepend(&s->subs, &sub->in_session);
+    sub->next = s->subs;
+    if (sub->next != NULL) sub->next->previous = sub;
+    s->subs = sub;
     s->sub_count++;
+    order_count(sub, true);
     if (sub->joins) { /* see sub_first_with_joins() */
         dun_list_append(&c->subs, &sub->in_channel);
     } else {
@@ -285,8 +298,10 @@ void sub_destroy(struct sub *sub)
         s->hub->hooks.unsubscribed(sub);
     s->hub->coalesce.holding = holding;
     if (s->out_bytes > 0) session_mark_dirty(s); /* it may be held; see coalesce.c */
-    dun_slist_remove(&s->subs, &sub->in_session);
+    *(sub->previous != NULL ? &sub->previous->next : &s->subs) = sub->next;
+    if (sub->next != NULL) sub->next->previous = sub->previous;
     s->sub_count--;
+    order_count(sub, false);
     s->hub->channels.sub_count--;
     while (parts != NULL && parts->count != 0)
         destroy_cursor(parts->at[--parts->count]);

@@ -126,9 +126,6 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m);
 /* Moves the cursors of @s that have all messages of a sparse log to where that was read.
  * false: it has no cursor in such a log whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
-/* In a tree: once the cursor has caught up, it sends the last values again, and then goes on where it was. */
-void sub_repeat_values(struct sub *sub);
-bool sub_owes_values(const struct sub *sub); /* such a round has not ended yet */
 /* The protocol's may_send() has refused a message, and may take it now. */
 void sub_wake(struct sub *sub);
 

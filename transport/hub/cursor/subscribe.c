@@ -55,9 +55,9 @@ static void reply(struct subscribe *sb)
         DUN_ASSERT(sub->epoch == st.epoch && sub->seq >= st.from);
         DUN_ASSERT(!st.recovered || st.gap.reason == HUB_GAP_NONE);
         enum cursor_state state = first_state(sb);
-        if (!sb->is_at_end) hub_lag(sub->owner);
         sub_unpark(sub);
         sub_set_state(sub, state);
+        if (state != CURSOR_LIVE) sub_lag(sub);
     } else {
         sub_drop_pager(sub);
     }

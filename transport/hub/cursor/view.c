@@ -3,12 +3,12 @@
 
 struct sub *sub_first(const struct session *s)
 {
-    return DUN_ITEM(dun_slist_first(&s->subs), struct sub, in_session);
+    return s->subs;
 }
 
 struct sub *sub_next(const struct sub *sub)
 {
-    return DUN_ITEM(dun_slist_next(&sub->owner->subs, &sub->in_session), struct sub, in_session);
+    return sub->next;
 }
 
 struct session *sub_session(const struct sub *sub)

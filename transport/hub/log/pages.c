@@ -283,6 +283,7 @@ bool pager_fetch(struct pager *p, const struct hub_channel *c, const struct log_
 
 void pages_tick(struct hub *h)
 {
-    while (!dun_list_empty(&h->pages.retries))
-        hub_lag(DUN_CONTAINER(dun_list_pop(&h->pages.retries), struct pager, in_retries)->owner);
+    for (struct pager *p;
+         (p = DUN_ITEM(dun_list_pop(&h->pages.retries), struct pager, in_retries)) != NULL;)
+        p->retry(p);
 }

@@ -57,7 +57,8 @@ struct pages *collector_finish(struct hub *h, struct collector **c);
 struct pager {
     struct waiter waiter; /* pending while a page is on its way */
     struct dun_list_node in_retries;
-    struct session *owner; /* gets a turn when the pager can go on */
+    struct session *owner;
+    void (*retry)(struct pager *p); /* it may ask again; see (3) */
     struct pages_budget *budget;
     struct pages *pages;       /* may be NULL, like the next two */
     struct store_msg *visited; /* the next page begins after the channel of this message */
@@ -65,7 +66,7 @@ struct pager {
     bool news;                 /* the cursor's log has got more since the pages were made */
 };
 
-/* Allocates @size zeroed bytes that begin with the pager. The caller sets waiter.done. */
+/* Allocates @size zeroed bytes that begin with the pager. The caller sets waiter.done and `retry`. */
 struct pager *pager_create(struct session *owner, struct pages_budget *budget, size_t size);
 void pager_destroy(struct pager *p);
 /* Returns false if the page cannot be asked for now. */

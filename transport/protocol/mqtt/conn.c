@@ -7,7 +7,9 @@ enum { CLOSE_WAIT_S = 2, LOG_TEXT_MAX = 128 };
 
 struct mqtt_work *mqtt_work(struct mqtt_conn *c)
 {
-    if (c->work == NULL) c->work = dun_calloc(1, sizeof *c->work);
+    if (c->work != NULL) return c->work;
+    c->work = dun_calloc(1, sizeof *c->work);
+    c->work->conn = c;
     return c->work;
 }
 
@@ -17,7 +19,8 @@ void mqtt_conn_trim(struct mqtt_conn *c)
     if (w == NULL || w->verdict != NULL || w->takeover.len != 0 || w->replies.len != 0 ||
         w->unreleased.count != 0 || w->aliases != NULL || w->window_count != 0 ||
         !dun_list_empty(&w->requests) || !dun_list_empty(&w->unplaced) ||
-        !dun_list_empty(&w->failed) || !dun_list_empty(&w->blocked))
+        !dun_list_empty(&w->failed) || !dun_list_empty(&w->blocked) || !dun_list_empty(&w->ready) ||
+        w->line.count != 0 || dun_list_linked(&w->in_unsaved))
         return;
     dun_buf_deinit(&w->replies);
     dun_free(w);
@@ -127,12 +130,11 @@ void mqtt_log_refusal(const struct mqtt_conn *c, struct dun_slice topic,
 
 void mqtt_conn_leave(struct mqtt_conn *c)
 {
-    enum { PIECE_BYTES = 32 << 10 };
     struct mqtt_worker *w = mqtt_worker_of(c->session->hub);
     struct dun_buf commands = {0};
     DUN_LIST_EACH (ms, &c->subs, const struct mqtt_sub, in_conn) {
         if (ms->position != NULL) mqtt_position_save(ms->position, true, &commands);
-        if (commands.len >= PIECE_BYTES) mqtt_worker_queue_all(w, &commands);
+        if (commands.len >= MQTT_COMMANDS_BYTES) mqtt_worker_queue_all(w, &commands);
     }
     session_entry_write(
         &commands, &(struct session_entry){.type = SESSION_DETACH,

@@ -11,7 +11,8 @@
 
 enum {
     MQTT_SUBS_MAX = 10000,
-    MQTT_WINDOW_MAX = 1024, /* deliveries that a client has not acknowledged */
+    MQTT_WINDOW_MIN = 32, /* deliveries that a client has not acknowledged; see window.h */
+    MQTT_WINDOW_MAX = SESSION_WINDOW_MAX,
     /* Backpressure limits publishes long before this, so only unreleased ones with QoS 2 can reach it. */
     MQTT_RECEIVE_MAX = 16384,
     MQTT_ALIASES_MAX = 64
@@ -30,6 +31,7 @@ enum mqtt_state {
 
 /* The state that an idle connection does not need. It is allocated while any of it is set. */
 struct mqtt_work {
+    struct mqtt_conn *conn;
     const struct verdict *verdict; /* the backend's, while its CONNECT runs again */
     struct dun_buf takeover;       /* the ATTACH for a second attempt; see connect.c */
     /* publish.c */
@@ -42,11 +44,21 @@ struct mqtt_work {
     struct dun_blob **aliases;
     /* subs.c and subscribe.c */
     struct dun_list requests, unplaced;
-    struct dun_list failed; /* subscriptions to be placed again at the next timer */
-    /* deliver.c */
-    struct dun_list window;  /* of struct mqtt_sent, oldest first */
+    struct dun_list failed;  /* subscriptions to be placed again at the next timer */
+    struct dun_list leaving; /* subscriptions whose UNSUBSCRIBE need wait no longer */
+    /* position.c */
+    struct dun_list unsaved;         /* positions */
+    struct dun_list_node in_unsaved; /* of the worker */
+    /* order.c */
+    struct dun_min_heap line;
+    struct order_waiter waiter;
+    struct dun_list ready;   /* subscriptions whose cursors may have work */
     struct dun_list blocked; /* subscriptions that wait for room in the window */
+    /* window.c */
+    struct dun_list window; /* of struct mqtt_sent, oldest first */
+    uint64_t full_ms; /* when it was first full after the last acknowledgement; 0: it was not */
     uint32_t window_count;
+    bool is_stalled;
 };
 
 struct mqtt_conn {
@@ -66,9 +78,10 @@ struct mqtt_conn {
     uint32_t expiry_s;                  /* not 0: its session is persistent */
     uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
     uint16_t keep_alive_s, window_max, sub_count;
-    uint16_t unanswered; /* requests to the cluster */
-    uint8_t version;     /* enum mqtt_version; 0 until its CONNECT has named one */
-    uint8_t state;       /* enum mqtt_state */
+    uint16_t window_limit, acks, acks_s; /* see window.c */
+    uint16_t unanswered;                 /* requests to the cluster */
+    uint8_t version;                     /* enum mqtt_version; 0 until its CONNECT has named one */
+    uint8_t state;                       /* enum mqtt_state */
     bool over_ws : 1, wants_problems : 1;
     bool is_assigned : 1; /* the server has chosen its client id */
     bool waits : 1;       /* its next packet cannot run yet */
@@ -82,6 +95,17 @@ struct mqtt_conn {
 static inline struct mqtt_conn *mqtt_conn(const struct session *s)
 {
     return s->state;
+}
+
+static inline uint32_t mqtt_window_size(const struct mqtt_conn *c)
+{
+    if (c->window_max < MQTT_WINDOW_MAX) return c->window_max;
+    return c->window_limit > MQTT_WINDOW_MIN ? c->window_limit : MQTT_WINDOW_MIN;
+}
+
+static inline bool mqtt_window_has_room(const struct mqtt_conn *c)
+{
+    return c->work == NULL || c->work->window_count < mqtt_window_size(c);
 }
 
 struct mqtt_work *mqtt_work(struct mqtt_conn *c); /* c->work for writing */

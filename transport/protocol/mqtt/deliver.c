@@ -2,6 +2,8 @@
 #include "transport/protocol/mqtt/deliver.h"
 
 #include "transport/protocol/mqtt/message.h"
+#include "transport/protocol/mqtt/order.h"
+#include "transport/protocol/mqtt/window.h"
 
 enum { SHARED_MIN = 512 /* a smaller payload costs less to copy than to share */ };
 
@@ -56,85 +58,6 @@ static const struct hub_encoding *plain_encoding(const struct mqtt_conn *c)
     return &all[c->version == MQTT_5][c->over_ws].hub;
 }
 
-/* ---- the window ---- */
-
-static uint16_t packet_id(const struct sub *cursor, const struct store_msg *m)
-{
-    return (uint16_t)(1 + (sub_offset_of(cursor, m) + mqtt_sub_of(cursor)->salt) % UINT16_MAX);
-}
-
-/* The ids of connections are random, so two of them hardly lie within 65,535 of each other. */
-static uint64_t window_key(const struct mqtt_conn *c, uint16_t id)
-{
-    return c->node.hash + id;
-}
-
-static struct dun_map *table_of(const struct mqtt_conn *c)
-{
-    return &mqtt_worker_of(c->session->hub)->unacknowledged;
-}
-
-static struct mqtt_sent *find_sent(const struct mqtt_conn *c, uint16_t id)
-{
-    return DUN_ITEM(dun_map_get(table_of(c), window_key(c, id)), struct mqtt_sent, node);
-}
-
-static struct mqtt_sent *add_sent(struct mqtt_conn *c, const struct mqtt_delivery *d)
-{
-    struct mqtt_sent *sent = dun_malloc(sizeof *sent);
-    *sent = (struct mqtt_sent){.awaits = d->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC};
-    dun_map_insert(table_of(c), &sent->node, window_key(c, d->id));
-    dun_list_append(&mqtt_work(c)->window, &sent->in_window);
-    c->work->window_count++;
-    return sent;
-}
-
-static void remove_sent(struct mqtt_conn *c, struct mqtt_sent *sent)
-{
-    dun_map_remove(table_of(c), &sent->node);
-    dun_list_remove(&sent->in_window);
-    dun_list_remove(&sent->in_position);
-    c->work->window_count--;
-    dun_free(sent);
-}
-
-void mqtt_drop_window(struct mqtt_conn *c)
-{
-    if (c->work == NULL) return;
-    DUN_LIST_EACH_SAFE (sent, &c->work->window, struct mqtt_sent, in_window)
-        remove_sent(c, sent);
-}
-
-/* A subscription that is woken may send nothing. So the last acknowledgement wakes all. */
-static void wake_blocked(struct mqtt_conn *c)
-{
-    struct mqtt_work *w = c->work;
-    uint32_t room = w->window_count == 0 ? UINT32_MAX : c->window_max - w->window_count;
-    for (; room != 0 && !dun_list_empty(&w->blocked); room--)
-        sub_wake(DUN_CONTAINER(dun_list_pop(&w->blocked), struct mqtt_sub, in_queue)->cursor);
-}
-
-void mqtt_on_ack(struct mqtt_conn *c, const struct mqtt_packet *p)
-{
-    struct mqtt_sent *sent = find_sent(c, p->id);
-    bool repeats = sent != NULL && p->type == MQTT_PUBREC && sent->awaits == MQTT_PUBCOMP;
-    if (sent != NULL && sent->awaits != p->type && !repeats) {
-        mqtt_conn_refuse(
-            c, dun_slice("", 0),
-            (struct mqtt_problem){MQTT_PROTOCOL_ERROR,
-                                  "the acknowledgement does not fit the message's QoS"});
-    } else if (p->type == MQTT_PUBREC && p->ack.reason < MQTT_UNSPECIFIED) {
-        struct mqtt_problem result = {sent != NULL ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL};
-        if (sent != NULL) sent->awaits = MQTT_PUBCOMP;
-        mqtt_write_ack(mqtt_packet(c), c->version, MQTT_PUBREL, p->id, result);
-        mqtt_send(c, 0);
-    } else if (sent != NULL) {
-        if (sent->position != NULL) mqtt_position_acknowledged(sent);
-        remove_sent(c, sent);
-        wake_blocked(c);
-    }
-}
-
 /* ---- one message ---- */
 
 static uint8_t qos_of(const struct mqtt_sub *ms, const struct mqtt_message *m)
@@ -148,13 +71,14 @@ bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
     struct mqtt_conn *c = mqtt_conn(sub_session(cursor));
     struct mqtt_sub *ms = mqtt_sub_of(cursor);
     if (ms->request != NULL || c->state != MQTT_CONNECTED) return false; /* its SUBACK wakes it */
-    if ((ms->options & MQTT_OPTION_QOS) == 0 || c->work == NULL) return true;
-    if (c->work->window_count < c->window_max && find_sent(c, packet_id(cursor, m)) == NULL)
+    if (ms->is_leaving && !ms->owes_values) return false;
+    if (!mqtt_order_follows_values(c, ms, m)) return false;
+    bool is_reliable =
+        (ms->options & MQTT_OPTION_QOS) != 0 && store_tags_are_reliable(store_msg_tags(m));
+    if (ms->position != NULL && mqtt_position_skips(ms->position, sub_offset_of(cursor, m),
+                                                    sub_is_in_round(cursor), is_reliable))
         return true;
-    if (mqtt_stored_of(m).message.qos == 0) return true;
-    if (ms->position != NULL && mqtt_position_skips(ms->position, m, 1)) return true;
-    if (!dun_list_linked(&ms->in_queue)) dun_list_append(&c->work->blocked, &ms->in_queue);
-    return false;
+    return mqtt_order_admits(c, ms, m) && (!is_reliable || mqtt_window_admits(c, ms));
 }
 
 static bool has_backlog(const struct mqtt_sub *ms)
@@ -212,32 +136,24 @@ static bool is_deliverable(const struct mqtt_conn *c, const struct mqtt_stored *
     return false;
 }
 
-/* Only the last message of a round has an offset. */
-static void note_position(struct sub *cursor, const struct store_msg *m)
-{
-    struct mqtt_sub *ms = mqtt_sub_of(cursor);
-    if (m->seq == 0) return;
-    if (m->skipped) mqtt_passed(cursor, &(struct sub_gap){.reason = HUB_GAP_EXPIRED, .to = m->seq});
-    if (ms->owes_values && sub_is_in_round(cursor)) ms->owes_values = false;
-    ms->passed = m->seq;
-    if (ms->position != NULL) mqtt_position_touch(ms->position);
-}
-
-/* Gives @d its packet identifier, and keeps it in the window. @passed is the position before @m. */
-static void await_ack(struct sub *cursor, const struct store_msg *m, uint64_t passed,
-                      struct mqtt_delivery *d)
+/* Gives @d its packet identifier, and keeps it in the window. @before is the position from which @m would be
+ * sent again, and @earlier_id is not 0 if it is being sent again. */
+static void await_ack(struct sub *cursor, const struct store_msg *m, uint64_t before,
+                      uint16_t earlier_id, struct mqtt_delivery *d)
 {
     struct mqtt_conn *c = mqtt_conn(sub_session(cursor));
-    struct mqtt_position *p = mqtt_sub_of(cursor)->position;
+    const struct mqtt_sub *ms = mqtt_sub_of(cursor);
+    struct mqtt_position *p = ms->position;
     uint64_t offset = sub_offset_of(cursor, m);
-    d->id = packet_id(cursor, m);
-    struct mqtt_sent *sent = add_sent(c, d);
+    uint16_t id = earlier_id != 0 ? earlier_id : (uint16_t)(1 + (offset + ms->salt) % UINT16_MAX);
+    struct mqtt_sent *sent = mqtt_window_add(c, id, d->qos);
+    d->id = sent->delivery.packet_id;
     if (p == NULL) return;
-    sent->before = sub_is_in_round(cursor) || d->gap != NULL ? passed : offset - 1;
-    sent->is_value = m->retained;
-    mqtt_position_sent(p, sent, offset);
-    d->dup = offset <= p->sent_to && (!m->retained || p->repeats_values);
-    if (m->retained && m->seq != 0) p->repeats_values = false;
+    sent->before = before;
+    sent->delivery.offset = offset;
+    sent->delivery.is_value = m->retained;
+    mqtt_position_sent(p, sent);
+    d->dup = offset <= p->sent_to && (!m->retained || p->repeats_values || earlier_id != 0);
     if (offset > c->sent_to) c->sent_to = offset;
 }
 
@@ -248,10 +164,15 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     struct mqtt_stored stored = mqtt_stored_of(m);
     const struct mqtt_message *message = &stored.message;
     struct mqtt_delivery d = plain_delivery(message);
-    uint64_t passed = ms->passed;
-    note_position(cursor, m);
+    struct mqtt_position *p = ms->position;
+    uint64_t offset = sub_offset_of(cursor, m);
+    uint64_t before = m->retained || ms->gap != HUB_GAP_NONE ? ms->passed : offset - 1;
+    if (!m->retained) ms->passed = offset;
+    if (ms->lags && !m->retained) mqtt_order_enter(c, ms, offset);
     d.qos = qos_of(ms, message);
-    if (ms->position != NULL && mqtt_position_skips(ms->position, m, d.qos)) return NULL;
+    if (p != NULL) mqtt_position_touch(p);
+    if (p != NULL && mqtt_position_skips(p, offset, m->retained, d.qos)) return NULL;
+    uint16_t earlier_id = p != NULL ? mqtt_position_take_repeat(p, offset, m->retained) : 0;
     d.retain = m->retained || (message->retain && (ms->options & MQTT_OPTION_KEEP_RETAIN) != 0);
     d.identifier = ms->identifier;
     d.has_expiry = message->has_expiry;
@@ -264,7 +185,7 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     if (d.qos == 0 && !d.retain && d.identifier == 0 && !d.has_expiry && d.gap == NULL)
         return plain_encoding(c);
 
-    if (d.qos != 0) await_ack(cursor, m, passed, &d);
+    if (d.qos != 0) await_ack(cursor, m, before, earlier_id, &d);
     bool shares = d.payload_len >= SHARED_MIN;
     struct dun_buf *packet = mqtt_packet(c);
     mqtt_write_delivery(packet, c->version, &d);

@@ -1,7 +1,4 @@
-/* transport/protocol/mqtt/deliver.h: the messages that a client's subscriptions get.
- * (1) A packet identifier follows from the message's offset and the subscription's filter, so every peer
- *     repeats a message with the same one. A message waits in its log while that identifier is in use.
- * (2) At most window_max deliveries are unacknowledged. Subscriptions take turns at the free room. */
+/* transport/protocol/mqtt/deliver.h: the messages that a client's subscriptions get. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_DELIVER_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_DELIVER_H
 
@@ -16,7 +13,5 @@ extern const struct hub_encoding mqtt_payload_encoding;
 
 /* Counts and logs a loss, and notes it for the next message of @ms. */
 void mqtt_report_gap(const struct mqtt_conn *c, struct mqtt_sub *ms, enum hub_gap reason);
-void mqtt_on_ack(struct mqtt_conn *c, const struct mqtt_packet *p); /* PUBACK, PUBREC or PUBCOMP */
-void mqtt_drop_window(struct mqtt_conn *c);
 
 #endif

@@ -6,8 +6,10 @@
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
 #include "transport/protocol/mqtt/notices.h"
+#include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/publish.h"
 #include "transport/protocol/mqtt/subscribe.h"
+#include "transport/protocol/mqtt/window.h"
 
 #include <stdio.h>
 
@@ -46,8 +48,11 @@ static bool on_disconnect(struct mqtt_conn *c, const struct mqtt_packet *p)
 static bool on_pingreq(struct mqtt_conn *c)
 {
     (void)sub_advance_idle(c->session);
-    DUN_LIST_EACH (ms, &c->subs, const struct mqtt_sub, in_conn)
+    /* An old position looks like a loss once idle channels are dropped, unless snapshots have its backlog. */
+    DUN_LIST_EACH (ms, &c->subs, const struct mqtt_sub, in_conn) {
+        if (mqtt_worker_of(c->session->hub)->has_windows && !mqtt_sub_is_shared(ms)) break;
         if (ms->position != NULL) mqtt_position_touch(ms->position);
+    }
     session_charge(c->session, (size_t)c->sub_count * WORK_COMMAND);
     mqtt_write_pingresp(mqtt_packet(c));
     mqtt_send(c, 0);
@@ -62,7 +67,7 @@ static bool dispatch(struct mqtt_conn *c, const struct mqtt_packet *p)
         if (c->state != MQTT_CONNECTED) return mqtt_on_connect(c, &p->connect);
         break;
     /* A client gets the messages that it publishes after its SUBSCRIBE. */
-    case MQTT_PUBLISH: return mqtt_subs_are_settled(c) && mqtt_on_publish(c, p);
+    case MQTT_PUBLISH: return mqtt_subs_are_placed(c) && mqtt_on_publish(c, p);
     case MQTT_PUBREL: return mqtt_on_pubrel(c, p);
     case MQTT_PUBACK:
     case MQTT_PUBREC:
@@ -263,12 +268,13 @@ static void timer(struct session *s)
         mqtt_conn_close(c, (struct mqtt_problem){MQTT_KEEP_ALIVE_TIMEOUT,
                                                  "the client was silent for too long"});
     } else {
-        uint64_t due_s = c->waits ? now_s + 1 : due_ms / 1000;
+        uint64_t due_s = mqtt_window_tick(c) || c->waits ? now_s + 1 : due_ms / 1000;
         if (left_s > UINT16_MAX) left_s = UINT16_MAX;
         if (h->now_ms < due_ms) s->late_reads = 0;
         session_arm(s, due_s < now_s + left_s ? due_s : now_s + left_s);
         mqtt_subs_retry(c);
-        if (c->work != NULL && !dun_list_empty(&c->work->unplaced)) session_wake(s);
+        if (c->work != NULL && (!dun_list_empty(&c->work->unplaced) || !mqtt_subs_are_settled(c)))
+            session_wake(s);
     }
 }
 
@@ -321,6 +327,7 @@ static void deinit(struct session *s)
     mqtt_drop_window(c);
     mqtt_subs_deinit(c);
     if (c->work != NULL) {
+        dun_list_remove(&c->work->in_unsaved);
         dun_buf_deinit(&c->work->takeover);
         dun_buf_deinit(&c->work->replies);
         dun_u16_set_deinit(&c->work->unreleased);
@@ -356,6 +363,7 @@ static void begin(struct session *s, bool over_ws)
                                              .begin_message = mqtt_begin_message,
                                              .passed = mqtt_passed,
                                              .has_backlog = mqtt_has_backlog,
+                                             .order = &mqtt_order,
                                              .identify = identify,
                                              .device = device,
                                              .disconnect = disconnect,

@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/notices.c: see the header. */
 #include "transport/protocol/mqtt/notices.h"
 
+#include "cluster/format.h"
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
 #include "transport/protocol/mqtt/subs.h"
@@ -13,6 +14,14 @@ static uint64_t draw_id(void)
     uint64_t id;
     randombytes_buf(&id, sizeof id);
     return id | 1;
+}
+
+static void learn_level(struct mqtt_worker *w)
+{
+    const struct hub_ops *ops = &w->session->hub->ops;
+    struct hub_status status;
+    ops->status(ops->ctx, &status);
+    w->has_windows = format_is_allowed(FORMAT_WINDOWS, status.node.change.level);
 }
 
 /* ---- the cursor ---- */
@@ -31,6 +40,7 @@ static void started(struct session *s, struct sub *cursor, const struct sub_star
         drop_cursor(w); /* the timer tries again */
         return;
     }
+    learn_level(w); /* A restore may have lowered it. */
     DUN_MAP_EACH (c, &w->conns, struct mqtt_conn, node)
         session_wake(c->session);
 }
@@ -79,6 +89,7 @@ static void take_notice(struct mqtt_worker *w, const struct session_entry *e)
 {
     struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e->conn), struct mqtt_conn, node);
     if (e->type == SESSION_RETIRED) w->missed = true;
+    w->has_windows |= e->type >= SESSION_SAVE_WINDOW;
     if (c == NULL || c->state == MQTT_LEAVING || c->session->phase != SESSION_OPEN) return;
     if (e->type == SESSION_TAKEN_OVER || e->type == SESSION_REMOVED) {
         struct mqtt_problem problem = {MQTT_TAKEN_OVER, "another connection has this client id"};
@@ -87,8 +98,11 @@ static void take_notice(struct mqtt_worker *w, const struct session_entry *e)
                 (struct mqtt_problem){MQTT_ADMINISTRATIVE, "an operator has removed the session"};
         mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
         mqtt_conn_close(c, problem);
-    } else if (e->type == SESSION_LENT || e->type == SESSION_RECALLED) {
+    } else if (e->type == SESSION_LENT || e->type == SESSION_RECALLED ||
+               e->type == SESSION_ADOPTED) {
         mqtt_sub_move_slot(c, e);
+    } else if (c->state == MQTT_ATTACHING && e->type == SESSION_WINDOW) {
+        mqtt_sub_restore_window(c, e);
     } else if (c->state == MQTT_ATTACHING) {
         mqtt_connect_restore(c, e);
     }
@@ -135,10 +149,12 @@ static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
 
 static void timer(struct session *s)
 {
+    struct mqtt_worker *w = s->state;
     /* A position that stood still would meet the marks of dropped channels, and look like a loss. */
     (void)sub_advance_idle(s);
-    mqtt_positions_save(s->state);
-    mqtt_worker_flush(s->state, true);
+    if (!w->has_windows) learn_level(w);
+    mqtt_positions_save(w);
+    mqtt_worker_flush(w, true);
     session_wake(s);
     session_arm(s, session_now_s(s->hub) + 1);
 }

@@ -1,7 +1,10 @@
 /* transport/protocol/mqtt/position.c: see the header. */
 #include "transport/protocol/mqtt/position.h"
 
+#include "transport/protocol/mqtt/conn.h"
 #include "transport/protocol/mqtt/rules.h"
+
+#include <stdlib.h>
 
 enum {
     /* A worker that has little to do saves at once, so that even a takeover repeats nothing. */
@@ -33,19 +36,109 @@ void mqtt_position_destroy(struct mqtt_position *p)
     while (!dun_list_empty(&p->sent))
         DUN_CONTAINER(dun_list_pop(&p->sent), struct mqtt_sent, in_position)->position = NULL;
     dun_list_remove(&p->in_unsaved);
+    dun_buf_deinit(&p->repeats);
     dun_free(p);
+}
+
+/* The message at @offset has joined or left those that are unacknowledged. */
+static void note_change(struct mqtt_position *p, uint64_t offset)
+{
+    p->has_changed = true;
+    if (p->is_shared) p->slots[session_slot_of(offset)].has_changed = true;
+    mqtt_position_touch(p);
+}
+
+/* ---- what is to be sent again ---- */
+
+static size_t repeat_count(const struct mqtt_position *p)
+{
+    return p->repeats.len / sizeof(struct session_delivery);
+}
+
+static struct session_delivery *repeats_of(const struct mqtt_position *p)
+{
+    return (struct session_delivery *)(void *)p->repeats.data;
+}
+
+static int by_offset(const void *x, const void *y)
+{
+    const struct session_delivery *a = x, *b = y;
+    return a->offset != b->offset ? (a->offset > b->offset ? 1 : -1) : a->is_value - b->is_value;
+}
+
+static struct session_delivery *find_repeat(const struct mqtt_position *p, uint64_t offset,
+                                            bool is_value)
+{
+    const struct session_delivery key = {.offset = offset, .is_value = is_value};
+    return p->repeats.len == 0
+               ? NULL
+               : bsearch(&key, repeats_of(p), repeat_count(p), sizeof key, by_offset);
+}
+
+uint16_t mqtt_position_take_repeat(struct mqtt_position *p, uint64_t offset, bool is_value)
+{
+    struct session_delivery *d = find_repeat(p, offset, is_value);
+    if (d == NULL) return 0;
+    uint16_t id = d->packet_id;
+    p->repeats.len -= sizeof *d;
+    memmove(d, d + 1, (size_t)(repeats_of(p) + repeat_count(p) - d) * sizeof *d);
+    if (p->repeats.len == 0) dun_buf_deinit(&p->repeats);
+    note_change(p, offset);
+    return id;
+}
+
+/* Returns true if there were any for which @is_over holds. */
+static bool drop_repeats(struct mqtt_position *p,
+                         bool (*is_over)(const struct mqtt_position *p, struct session_delivery d))
+{
+    size_t count = repeat_count(p), kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct session_delivery d = repeats_of(p)[i];
+        if (is_over(p, d))
+            note_change(p, d.offset);
+        else
+            repeats_of(p)[kept++] = d;
+    }
+    p->repeats.len = kept * sizeof(struct session_delivery);
+    if (kept == 0) dun_buf_deinit(&p->repeats);
+    return kept != count;
+}
+
+/* The cursor has passed it, so the store has lost it. */
+static bool is_gone(const struct mqtt_position *p, struct session_delivery d)
+{
+    return !d.is_value && d.offset <= p->sub->passed;
+}
+
+static bool is_value(const struct mqtt_position *p, struct session_delivery d)
+{
+    (void)p;
+    return d.is_value;
+}
+
+static bool is_of_free_slot(const struct mqtt_position *p, struct session_delivery d)
+{
+    return p->slots[session_slot_of(d.offset)].state == MQTT_SLOT_FREE;
+}
+
+bool mqtt_position_end_round(struct mqtt_position *p)
+{
+    bool is_open = drop_repeats(p, is_value) || !p->repeats_some_values;
+    p->repeats_values = p->repeats_some_values = false;
+    mqtt_position_touch(p);
+    return is_open;
 }
 
 /* ---- saving ---- */
 
-/* A cursor also passes the messages of other topics, and a round may turn out to be empty. */
-static void follow_cursor(const struct mqtt_position *p)
+/* A cursor also passes the messages of other topics. */
+static void follow_cursor(struct mqtt_position *p)
 {
     struct mqtt_sub *ms = p->sub;
-    if (p->session->phase != SESSION_OPEN || ms->cursor == NULL || sub_is_placing(ms->cursor))
-        return;
-    if (!sub_owes_values(ms->cursor)) ms->owes_values = false;
-    if (!sub_is_in_round(ms->cursor)) ms->passed = later(ms->passed, sub_position(ms->cursor).seq);
+    if (p->session->phase == SESSION_OPEN && ms->cursor != NULL && !sub_is_placing(ms->cursor) &&
+        !sub_is_in_round(ms->cursor))
+        ms->passed = later(ms->passed, sub_position(ms->cursor).seq);
+    (void)drop_repeats(p, is_gone);
 }
 
 static struct session_entry present_entry(struct mqtt_position *p, enum session_entry_type type)
@@ -53,6 +146,7 @@ static struct session_entry present_entry(struct mqtt_position *p, enum session_
     const struct mqtt_sent *oldest =
         DUN_ITEM(dun_list_first(&p->sent), struct mqtt_sent, in_position);
     bool owes_values = p->sub->owes_values || p->values_sent != 0;
+    if (type == SESSION_SAVE_WINDOW) owes_values = p->sub->owes_values && !p->repeats_some_values;
     return (struct session_entry){.type = type,
                                   .conn = p->conn,
                                   .id = p->id,
@@ -70,6 +164,7 @@ static void write_saved(struct mqtt_position *p, const struct session_entry *e, 
 
 void mqtt_position_subscribe(struct mqtt_position *p, struct dun_buf *commands)
 {
+    follow_cursor(p);
     struct session_entry e = present_entry(p, SESSION_SUBSCRIBE);
     e.options = p->sub->options;
     e.identifier = p->sub->identifier;
@@ -83,118 +178,203 @@ static void fix_slot(const struct mqtt_position *p, struct mqtt_slot *slot)
     if (slot->state == MQTT_SLOT_HELD) slot->seq = later(slot->seq, p->sub->passed);
 }
 
+/* Lists the unacknowledged messages of @p, or of each of its slots. Returns their number. */
+static size_t list_windows(const struct mqtt_position *p, struct dun_buf *windows)
+{
+    size_t count = repeat_count(p);
+    DUN_LIST_EACH (sent, &p->sent, const struct mqtt_sent, in_position) {
+        session_delivery_write(&windows[p->is_shared ? session_slot_of(sent->delivery.offset) : 0],
+                               sent->delivery);
+        count++;
+    }
+    for (size_t i = 0; i < repeat_count(p); i++) {
+        struct session_delivery d = repeats_of(p)[i];
+        if (p->is_shared) d.packet_id = 0;
+        session_delivery_write(&windows[p->is_shared ? session_slot_of(d.offset) : 0], d);
+    }
+    return count;
+}
+
 static void save_slots(struct mqtt_position *p, bool leaves, struct dun_buf *commands)
 {
+    const bool has_windows = worker_of(p)->has_windows;
     uint64_t before[SESSION_SLOTS] = {0};
+    struct dun_buf windows[SESSION_SLOTS] = {0};
+    if (has_windows) (void)list_windows(p, windows);
     DUN_LIST_EACH (sent, &p->sent, const struct mqtt_sent, in_position)
-        if (before[sent->slot] == 0) before[sent->slot] = sent->before;
+        if (!has_windows && before[session_slot_of(sent->delivery.offset)] == 0)
+            before[session_slot_of(sent->delivery.offset)] = sent->before;
     for (uint32_t i = 0; i < SESSION_SLOTS; i++) {
         struct mqtt_slot *slot = &p->slots[i];
         fix_slot(p, slot);
         uint64_t seq = before[i] != 0 ? before[i] : slot->seq;
-        bool returns = leaves || (slot->state == MQTT_SLOT_RECALLED && slot->unacknowledged == 0);
-        /* An UNSUBSCRIBE could overtake a return that is still queued, so leaving repeats that. */
-        if (slot->state == MQTT_SLOT_FREE && (!leaves || slot->lease == 0)) continue;
-        if (seq == slot->saved && !returns) continue;
-        session_entry_write(commands,
-                            &(struct session_entry){.type = SESSION_SAVE_SLOT,
-                                                    .conn = p->conn,
-                                                    .id = p->id,
-                                                    .slot = i,
-                                                    .lease = slot->lease,
-                                                    .seq = seq,
-                                                    .sent_to = slot->seq,
-                                                    .flags = returns ? SESSION_RETURNS : 0});
-        slot->saved = seq;
+        bool is_free = slot->state == MQTT_SLOT_FREE;
+        bool returns = leaves || (slot->state == MQTT_SLOT_RECALLED &&
+                                  (has_windows || slot->unacknowledged == 0));
+        /* A later command could overtake a return that is still queued, so each one repeats that. */
+        bool is_news =
+            returns || (!is_free && seq != slot->saved) || (has_windows && slot->has_changed);
+        if (is_news && slot->lease != 0) {
+            session_entry_write(commands,
+                                &(struct session_entry){
+                                    .type = has_windows ? SESSION_SAVE_OFFERED : SESSION_SAVE_SLOT,
+                                    .conn = p->conn,
+                                    .id = p->id,
+                                    .slot = i,
+                                    .lease = slot->lease,
+                                    .seq = seq,
+                                    .sent_to = slot->seq,
+                                    .flags = returns || is_free ? SESSION_RETURNS : 0,
+                                    .window = dun_buf_view(&windows[i])});
+            slot->saved = seq;
+        }
+        slot->has_changed = false;
         if (returns) slot->state = MQTT_SLOT_FREE;
+        dun_buf_deinit(&windows[i]);
     }
+    (void)drop_repeats(p, is_of_free_slot);
 }
 
 void mqtt_position_save(struct mqtt_position *p, bool leaves, struct dun_buf *commands)
 {
-    dun_list_remove(&p->in_unsaved);
     follow_cursor(p);
-    if (p->is_shared) {
-        save_slots(p, leaves, commands);
-        return;
-    }
-    struct session_entry e = present_entry(p, SESSION_SAVE);
-    bool has_moved = e.seq > p->saved && (p->sub->options & MQTT_OPTION_QOS) != 0;
-    if (has_moved || (p->saved_owes_values && e.flags == 0)) write_saved(p, &e, commands);
-    /* Nothing tells of the end of an empty round. */
-    if (p->sub->owes_values && !leaves) mqtt_position_touch(p);
+    if (p->is_shared) save_slots(p, leaves, commands);
+    dun_list_remove(&p->in_unsaved);
+    if (p->is_shared) return;
+    struct dun_buf window = {0};
+    bool has_window = worker_of(p)->has_windows && rules_resume_skips_acknowledged() &&
+                      list_windows(p, &window) <= SESSION_WINDOW_MAX;
+    struct session_entry e = present_entry(p, has_window ? SESSION_SAVE_WINDOW : SESSION_SAVE);
+    e.sent_to = later(p->sub->passed, p->done_to);
+    e.window = dun_buf_view(&window);
+    bool has_moved = e.seq > p->saved || (has_window && p->has_changed);
+    if ((has_moved && (p->sub->options & MQTT_OPTION_QOS) != 0) ||
+        (p->saved_owes_values && e.flags == 0))
+        write_saved(p, &e, commands);
+    p->has_changed = false;
+    dun_buf_deinit(&window);
 }
 
-static void save_now(struct mqtt_position *p)
+static void save_connection(struct mqtt_conn *c)
 {
+    struct mqtt_worker *w = mqtt_worker_of(c->session->hub);
     struct dun_buf commands = {0};
-    mqtt_position_save(p, false, &commands);
-    mqtt_worker_queue_all(worker_of(p), &commands);
+    while (!dun_list_empty(&c->work->unsaved)) {
+        mqtt_position_save(
+            DUN_CONTAINER(dun_list_first(&c->work->unsaved), struct mqtt_position, in_unsaved),
+            false, &commands);
+        if (commands.len >= MQTT_COMMANDS_BYTES) mqtt_worker_queue_all(w, &commands);
+    }
+    dun_list_remove(&c->work->in_unsaved);
+    mqtt_worker_queue_all(w, &commands);
 }
 
 void mqtt_position_touch(struct mqtt_position *p)
 {
-    if (!dun_list_linked(&p->in_unsaved)) dun_list_append(&worker_of(p)->unsaved, &p->in_unsaved);
+    if (dun_list_linked(&p->in_unsaved)) return;
+    struct mqtt_work *work = mqtt_work(mqtt_conn(p->session));
+    dun_list_append(&work->unsaved, &p->in_unsaved);
+    if (!dun_list_linked(&work->in_unsaved))
+        dun_list_append(&worker_of(p)->unsaved, &work->in_unsaved);
 }
 
 void mqtt_positions_save(struct mqtt_worker *w)
 {
-    struct dun_list due = {0};
     w->prompt_saves = 0;
-    dun_list_splice(&due, &w->unsaved);
-    while (!dun_list_empty(&due) && w->commands.len < QUEUED_BYTES_MAX)
-        save_now(DUN_CONTAINER(dun_list_first(&due), struct mqtt_position, in_unsaved));
-    dun_list_splice(&w->unsaved, &due);
+    while (!dun_list_empty(&w->unsaved) && w->commands.len < QUEUED_BYTES_MAX) {
+        struct mqtt_conn *c =
+            DUN_CONTAINER(dun_list_first(&w->unsaved), struct mqtt_work, in_unsaved)->conn;
+        save_connection(c);
+        mqtt_conn_trim(c);
+    }
 }
 
 /* ---- messages ---- */
 
-bool mqtt_position_skips(const struct mqtt_position *p, const struct store_msg *m, uint8_t qos)
+bool mqtt_position_skips(const struct mqtt_position *p, uint64_t offset, bool is_value, uint8_t qos)
 {
-    if (!p->is_shared) return qos == 0 && !m->retained && m->seq <= p->resumed_at;
-    const struct mqtt_slot *slot = &p->slots[session_slot_of(m->seq)];
-    return slot->state != MQTT_SLOT_HELD || m->seq <= slot->seq ||
-           (qos == 0 && m->seq <= slot->sent_to);
+    if (qos != 0 && find_repeat(p, offset, is_value) != NULL) return false;
+    if (is_value) return p->repeats_some_values;
+    if (!p->is_shared) return offset <= (qos == 0 ? p->resumed_at : p->done_to);
+    const struct mqtt_slot *slot = &p->slots[session_slot_of(offset)];
+    return slot->state != MQTT_SLOT_HELD || offset <= slot->seq ||
+           (qos == 0 && offset <= slot->sent_to);
 }
 
-void mqtt_position_sent(struct mqtt_position *p, struct mqtt_sent *sent, uint64_t offset)
+void mqtt_position_sent(struct mqtt_position *p, struct mqtt_sent *sent)
 {
     sent->position = p;
-    sent->slot = (uint8_t)session_slot_of(offset);
     dun_list_append(&p->sent, &sent->in_position);
-    p->values_sent += sent->is_value;
-    if (p->is_shared) p->slots[sent->slot].unacknowledged++;
+    p->values_sent += sent->delivery.is_value;
+    if (p->is_shared) p->slots[session_slot_of(sent->delivery.offset)].unacknowledged++;
+    note_change(p, sent->delivery.offset);
 }
 
 void mqtt_position_acknowledged(struct mqtt_sent *sent)
 {
     struct mqtt_position *p = sent->position;
     struct mqtt_worker *w = worker_of(p);
-    struct mqtt_slot *slot = p->is_shared ? &p->slots[sent->slot] : NULL;
+    struct mqtt_slot *slot =
+        p->is_shared ? &p->slots[session_slot_of(sent->delivery.offset)] : NULL;
+    bool is_newest = dun_list_last(&p->sent) == &sent->in_position;
     dun_list_remove(&sent->in_position);
-    p->values_sent -= sent->is_value;
-    mqtt_position_touch(p);
+    p->values_sent -= sent->delivery.is_value;
+    note_change(p, sent->delivery.offset);
     if (slot != NULL && --slot->unacknowledged == 0 && slot->state == MQTT_SLOT_RECALLED) {
-        save_now(p);
-    } else if (dun_list_empty(&p->sent) && w->prompt_saves < PROMPT_SAVES_PER_SECOND) {
+        save_connection(mqtt_conn(p->session));
+    } else if ((is_newest || dun_list_empty(&p->sent)) &&
+               w->prompt_saves < PROMPT_SAVES_PER_SECOND) {
         w->prompt_saves++;
-        save_now(p);
+        save_connection(mqtt_conn(p->session));
     }
 }
 
-/* ---- slots ---- */
+/* ---- notices ---- */
+
+/* Returns true if that moves the position of a member back. */
+static bool go_back_to(struct mqtt_position *p, uint64_t seq)
+{
+    if (seq >= p->sub->passed) return false;
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+        fix_slot(p, &p->slots[i]);
+    p->sub->passed = seq;
+    return true;
+}
+
+bool mqtt_position_adopt(struct mqtt_position *p, const struct session_entry *e)
+{
+    struct mp_reader in = mp_reader(e->window);
+    struct mqtt_sub *ms = p->sub;
+    uint64_t lowest = UINT64_MAX;
+    follow_cursor(p);
+    for (struct session_delivery d; session_delivery_read(&in, &d);) {
+        dun_buf_add(&p->repeats, &d, sizeof d);
+        if (d.offset < lowest) lowest = d.offset;
+        if (!d.is_value || p->repeats_values) continue;
+        ms->owes_values = p->repeats_some_values = true;
+        ms->values_at = later(later(ms->values_at, ms->passed), d.offset);
+    }
+    if (p->repeats.len != 0)
+        qsort(repeats_of(p), repeat_count(p), sizeof(struct session_delivery), by_offset);
+    if (!p->is_shared) {
+        p->done_to = e->sent_to;
+        return false;
+    }
+    p->slots[e->slot].lease = e->lease;
+    if (p->slots[e->slot].state == MQTT_SLOT_FREE)
+        note_change(p, lowest); /* The next save gives them back. */
+    return go_back_to(p, lowest - 1);
+}
 
 bool mqtt_position_borrow(struct mqtt_position *p, const struct session_entry *e)
 {
-    bool goes_back = e->seq < p->sub->passed;
-    for (uint32_t i = 0; i < SESSION_SLOTS && goes_back; i++)
-        fix_slot(p, &p->slots[i]);
+    follow_cursor(p);
+    bool goes_back = go_back_to(p, e->seq);
     struct mqtt_slot *slot = &p->slots[e->slot];
     slot->state = MQTT_SLOT_HELD;
     slot->seq = slot->saved = e->seq;
     slot->sent_to = e->sent_to;
     slot->lease = e->lease;
-    if (goes_back) p->sub->passed = e->seq;
     return goes_back;
 }
 
@@ -205,5 +385,17 @@ void mqtt_position_recall(struct mqtt_position *p, const struct session_entry *e
     follow_cursor(p);
     fix_slot(p, slot);
     slot->state = MQTT_SLOT_RECALLED;
-    if (slot->unacknowledged == 0) save_now(p);
+    mqtt_position_touch(p);
+    save_connection(mqtt_conn(p->session));
+}
+
+void mqtt_position_set_busy(struct mqtt_position *p, bool is_busy)
+{
+    struct dun_buf command = {0};
+    if (is_busy == mqtt_position_is_busy(p) || !worker_of(p)->has_windows) return;
+    session_entry_write(&command, &(struct session_entry){.type = SESSION_BUSY,
+                                                          .conn = p->conn,
+                                                          .id = p->id,
+                                                          .options = ++p->busy_changes});
+    mqtt_worker_queue_all(worker_of(p), &command);
 }

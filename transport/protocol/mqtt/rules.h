@@ -10,6 +10,10 @@ enum mqtt_mutation {
     MUTATION_EARLY_PUBCOMP,
     MUTATION_ROUND_MOVES_CURSOR,
     MUTATION_RIGHTS_KEPT,
+    MUTATION_NO_TURNS,
+    MUTATION_NO_WATERMARK,
+    MUTATION_REPEATS_ALL,
+    MUTATION_VALUES_LEFT_OUT,
     MQTT_MUTATION_END
 };
 
@@ -35,6 +39,30 @@ static inline bool rules_subscribing_again_keeps_cursor(void)
 static inline bool rules_resume_checks_rights(void)
 {
     return !DUN_MUTATE(MUTATION_RIGHTS_KEPT);
+}
+
+/* A cursor that is behind may have an older message than the one that another could send now. */
+static inline bool rules_order_waits_for_turn(bool is_behind_another)
+{
+    return is_behind_another && !DUN_MUTATE(MUTATION_NO_TURNS);
+}
+
+/* A log may be ahead of its worker, whose live cursors are yet to be offered older messages. */
+static inline bool rules_order_waits_for_watermark(void)
+{
+    return !DUN_MUTATE(MUTATION_NO_WATERMARK);
+}
+
+/* A client that skips one acknowledgement must not get all later messages again. */
+static inline bool rules_resume_skips_acknowledged(void)
+{
+    return !DUN_MUTATE(MUTATION_REPEATS_ALL);
+}
+
+/* A round leaves out a replaced value, and the history may lose the replacement before the cursor reads it. */
+static inline bool rules_replaced_values_follow(void)
+{
+    return !DUN_MUTATE(MUTATION_VALUES_LEFT_OUT);
 }
 
 #endif

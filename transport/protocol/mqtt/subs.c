@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/subs.h"
 
 #include "transport/protocol/mqtt/deliver.h"
+#include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/rules.h"
 
 enum { PLACING_MAX = DUN_CLIENT_COMMANDS_MAX / 4 /* cursors that wait for the hub at a time */ };
@@ -133,7 +134,9 @@ static struct mqtt_sub *add_sub(struct mqtt_conn *c, struct dun_slice filter, ui
 
 struct mqtt_sub *mqtt_sub_add(struct mqtt_conn *c, struct dun_slice filter)
 {
-    return add_sub(c, filter, is_stored(c, filter) ? c->last_sub_id + 1 : 0);
+    struct mqtt_sub *ms = add_sub(c, filter, is_stored(c, filter) ? c->last_sub_id + 1 : 0);
+    mqtt_order_enter(c, ms, order_watermark(c->session->hub));
+    return ms;
 }
 
 void mqtt_sub_remove(struct mqtt_conn *c, struct mqtt_sub *ms)
@@ -143,6 +146,7 @@ void mqtt_sub_remove(struct mqtt_conn *c, struct mqtt_sub *ms)
         c->stored_bytes -= session_sub_bytes(mqtt_sub_filter(ms));
         mqtt_position_destroy(ms->position);
     }
+    mqtt_order_leave(c, ms);
     dun_map_remove(table_of(c), &ms->node);
     dun_list_remove(&ms->in_conn);
     dun_list_remove(&ms->in_queue);
@@ -221,6 +225,9 @@ static void drop_cursor(struct mqtt_conn *c, struct mqtt_sub *ms)
 {
     sub_destroy(ms->cursor);
     ms->cursor = NULL;
+    ms->waits_for = MQTT_WAITS_NOT;
+    ms->is_at_values = false;
+    if (ms->passed != 0) mqtt_order_enter(c, ms, ms->passed);
     dun_list_remove(&ms->in_queue);
     dun_list_append(&mqtt_work(c)->failed, &ms->in_queue);
     session_arm(c->session, session_now_s(c->session->hub) + 1);
@@ -238,13 +245,20 @@ void mqtt_sub_started(struct session *s, struct sub *cursor, const struct sub_st
         refuse_sub(c, ms, (struct mqtt_problem){MQTT_QUOTA_EXCEEDED, BUDGET_REFUSAL});
     } else if (st->err != DUN_OK) {
         mqtt_conn_fail(c, st->err);
-    } else if (ms->passed == 0) {
-        if (is_awaited(ms)) ms->request->unplaced--;
-        ms->passed = st->top;
-        if (ms->owes_values && !sub_is_in_round(cursor)) ms->owes_values = false;
     } else {
+        bool is_new = ms->passed == 0;
+        if (is_awaited(ms)) ms->request->unplaced--;
         if (st->gap.reason != HUB_GAP_NONE) mqtt_passed(cursor, &st->gap);
-        if (ms->owes_values && !sub_is_in_round(cursor)) sub_repeat_values(cursor);
+        if (is_new || sub_is_in_round(cursor)) {
+            ms->passed = st->top;
+            ms->owes_values = sub_is_in_round(cursor);
+            ms->values_at = 0;
+        } else if (ms->owes_values &&
+                   ms->values_at == 0) { /* An earlier cursor has ended within a round. */
+            ms->values_at = ms->passed;
+            ms->values_if_lost = false;
+        }
+        mqtt_order_enter(c, ms, ms->passed);
     }
 }
 
@@ -283,6 +297,12 @@ void mqtt_sub_unsubscribe(struct session *s, struct sub *cursor)
 
 /* ---- notices ---- */
 
+void mqtt_sub_restore_window(struct mqtt_conn *c, const struct session_entry *e)
+{
+    const struct mqtt_sub *ms = DUN_ITEM(dun_list_last(&c->subs), struct mqtt_sub, in_conn);
+    if (ms != NULL && ms->position->id == e->id) (void)mqtt_position_adopt(ms->position, e);
+}
+
 void mqtt_sub_restore(struct mqtt_conn *c, const struct session_entry *e)
 {
     struct mqtt_sub *ms = add_sub(c, e->filter, (uint32_t)e->id);
@@ -318,7 +338,9 @@ bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e)
         ms->position->resumed_at = e->seq;
         if (ms->position->is_shared || (ms->options & MQTT_OPTION_QOS) == 0) ms->passed = e->seq;
         if ((e->flags & SESSION_NEW_EPOCH) != 0) mqtt_report_gap(c, ms, HUB_GAP_EPOCH_CHANGED);
-        if (ms->owes_values) mqtt_position_touch(ms->position);
+        if (ms->position->repeats_values) ms->values_at = e->seq;
+        mqtt_order_enter(
+            c, ms, ms->values_at != 0 && ms->values_at < ms->passed ? ms->values_at : ms->passed);
     }
     if (is_allowed) return true;
     DUN_LIST_EACH_SAFE (ms, &c->subs, struct mqtt_sub, in_conn)
@@ -333,7 +355,10 @@ void mqtt_sub_move_slot(struct mqtt_conn *c, const struct session_entry *e)
         if (ms->position->id != e->id) continue;
         if (e->type == SESSION_RECALLED) {
             mqtt_position_recall(ms->position, e);
-        } else if (mqtt_position_borrow(ms->position, e) && ms->cursor != NULL) {
+            mqtt_order_wake(ms); /* Its next message may have gone with the slot. */
+        } else if ((e->type == SESSION_LENT ? mqtt_position_borrow
+                                            : mqtt_position_adopt)(ms->position, e) &&
+                   ms->cursor != NULL) {
             drop_cursor(c, ms);
             mqtt_subs_retry(c);
         }

@@ -12,7 +12,7 @@ struct mqtt_request {
     struct dun_buf commands; /* for the store */
     const char *why;         /* of its first refusal */
     uint32_t count;          /* of its filters */
-    uint32_t unplaced;       /* of its subscriptions */
+    uint32_t unplaced; /* of its subscriptions; in an UNSUBSCRIBE, those that still owe values */
     uint32_t tag;
     uint16_t id;
     enum mqtt_type reply;
@@ -27,6 +27,7 @@ struct mqtt_request {
         struct mqtt_sub *sub;
         uint8_t reason;
         bool is_new;
+        bool repeats_values;
     } at[];
 };
 
@@ -42,11 +43,13 @@ void mqtt_subs_place(struct mqtt_conn *c); /* only input() may call it */
 void mqtt_subs_retry(struct mqtt_conn *c); /* for the timer */
 void mqtt_subs_deinit(struct mqtt_conn *c);
 
-/* These take the notices SUBSCRIBE and RESUMED. If the client has lost the right to one of its subscriptions,
- * the second removes all, and returns false. */
+/* These take the notices SUBSCRIBE, WINDOW and RESUMED. If the client has lost the right to one of its subscriptions,
+ * the last removes all, and returns false. */
 void mqtt_sub_restore(struct mqtt_conn *c, const struct session_entry *e);
+void mqtt_sub_restore_window(struct mqtt_conn *c, const struct session_entry *e);
 bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e);
-void mqtt_sub_move_slot(struct mqtt_conn *c, const struct session_entry *e); /* LENT or RECALLED */
+void mqtt_sub_move_slot(struct mqtt_conn *c,
+                        const struct session_entry *e); /* LENT, RECALLED or ADOPTED */
 
 /* The functions of struct protocol. */
 void mqtt_sub_started(struct session *s, struct sub *cursor, const struct sub_start *st);

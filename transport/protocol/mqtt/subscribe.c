@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/subscribe.h"
 
 #include "transport/protocol/mqtt/message.h"
+#include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/rules.h"
 
 enum { REQUESTS_MAX = 64 };
@@ -11,6 +12,40 @@ enum { REQUESTS_MAX = 64 };
 bool mqtt_subs_are_settled(const struct mqtt_conn *c)
 {
     return c->work == NULL || dun_list_empty(&c->work->requests);
+}
+
+/* Returns the UNSUBSCRIBE that waits for retained messages, or NULL. No other request is beside it. */
+static struct mqtt_request *waiting_unsubscribe(const struct mqtt_conn *c)
+{
+    struct mqtt_request *r =
+        c->work == NULL ? NULL
+                        : DUN_ITEM(dun_list_first(&c->work->requests), struct mqtt_request, link);
+    return r != NULL && r->reply == MQTT_UNSUBACK && r->unplaced != 0 ? r : NULL;
+}
+
+bool mqtt_subs_are_placed(const struct mqtt_conn *c)
+{
+    return mqtt_subs_are_settled(c) || waiting_unsubscribe(c) != NULL;
+}
+
+static void remove_filter(struct mqtt_conn *c, struct mqtt_request *r, struct mqtt_sub *ms)
+{
+    r->unplaced -= ms->is_leaving;
+    if (mqtt_sub_is_shared(ms)) mqtt_position_save(ms->position, true, &r->commands);
+    if (ms->position != NULL)
+        session_entry_write(&r->commands, &(struct session_entry){.type = SESSION_UNSUBSCRIBE,
+                                                                  .id = ms->position->id});
+    mqtt_sub_remove(c, ms);
+}
+
+/* A client may acknowledge nothing before it has its UNSUBACK, so a stalled window ends the wait. */
+static void remove_leaving(struct mqtt_conn *c, struct mqtt_request *r)
+{
+    DUN_LIST_EACH_SAFE (ms, &c->work->leaving, struct mqtt_sub, in_queue)
+        remove_filter(c, r, ms);
+    if (!c->work->is_stalled) return;
+    DUN_LIST_EACH_SAFE (ms, &c->subs, struct mqtt_sub, in_conn)
+        if (ms->is_leaving) remove_filter(c, r, ms);
 }
 
 /* Returns NULL, and closes, if @p has more filters than a connection can. */
@@ -82,7 +117,8 @@ static void finish_request(struct mqtt_conn *c, struct mqtt_request *r)
         dun_buf_byte(&reasons, o->reason);
         if (o->sub == NULL) continue;
         o->sub->request = NULL;
-        if (o->sub->cursor != NULL) sub_wake(o->sub->cursor);
+        if (o->repeats_values) mqtt_order_repeat_values(c, o->sub);
+        mqtt_order_wake(o->sub); /* Its next message may have another QoS now. */
     }
     mqtt_write_reasons(mqtt_packet(c), c->version, r->reply, r->id, dun_buf_view(&reasons),
                        mqtt_explain(c, r->why, reasons.len));
@@ -97,6 +133,7 @@ void mqtt_subs_advance(struct mqtt_conn *c)
     struct mqtt_work *w = c->work;
     if (w == NULL) return;
     mqtt_subs_place(c);
+    if (waiting_unsubscribe(c) != NULL) remove_leaving(c, waiting_unsubscribe(c));
     DUN_LIST_EACH_SAFE (r, &w->requests, struct mqtt_request, link) {
         if (c->session->phase != SESSION_OPEN || r->unplaced != 0) return;
         if (r->state < MQTT_REQUEST_SUBMITTED && !submit_request(c, r)) return;
@@ -141,7 +178,7 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
     uint8_t unwanted = MQTT_OPTION_NO_VALUES | (is_new ? 0 : MQTT_OPTION_VALUES_IF_NEW);
     if ((f->options & unwanted) != 0 || mqtt_sub_is_shared(ms)) return;
     ms->owes_values = true;
-    if (ms->cursor != NULL && !sub_is_placing(ms->cursor)) sub_repeat_values(ms->cursor);
+    r->at[ms->index].repeats_values = !r->at[ms->index].is_new;
 }
 
 static bool names_pending_filter(const struct mqtt_conn *c, struct mqtt_filters filters)
@@ -159,8 +196,8 @@ static bool may_overlap(const struct mqtt_conn *c, struct mqtt_filters filters)
     uint32_t requests = 0;
     DUN_LIST_EACH (r, &c->work->requests, const struct mqtt_request, link)
         requests++;
-    return requests < REQUESTS_MAX && filters.count <= REQUESTS_MAX &&
-           !names_pending_filter(c, filters);
+    return waiting_unsubscribe(c) == NULL && requests < REQUESTS_MAX &&
+           filters.count <= REQUESTS_MAX && !names_pending_filter(c, filters);
 }
 
 bool mqtt_on_subscribe(struct mqtt_conn *c, const struct mqtt_packet *p)
@@ -186,13 +223,14 @@ bool mqtt_on_unsubscribe(struct mqtt_conn *c, const struct mqtt_packet *p)
     struct mqtt_filter f;
     for (uint32_t i = 0; r != NULL && mqtt_next_filter(&filters, &f); i++) {
         struct mqtt_sub *ms = mqtt_sub_find(c, f.text);
-        r->at[i].reason = ms != NULL ? MQTT_SUCCESS : MQTT_NO_SUBSCRIPTION;
-        if (ms == NULL) continue;
-        if (mqtt_sub_is_shared(ms)) mqtt_position_save(ms->position, true, &r->commands);
-        if (ms->position != NULL)
-            session_entry_write(&r->commands, &(struct session_entry){.type = SESSION_UNSUBSCRIBE,
-                                                                      .id = ms->position->id});
-        mqtt_sub_remove(c, ms);
+        bool is_there = ms != NULL && !ms->is_leaving;
+        r->at[i].reason = is_there ? MQTT_SUCCESS : MQTT_NO_SUBSCRIPTION;
+        if (is_there && !ms->owes_values) {
+            remove_filter(c, r, ms);
+        } else if (is_there) {
+            ms->is_leaving = true;
+            r->unplaced++;
+        }
     }
     return true;
 }

@@ -2,7 +2,8 @@
  * (1) A SUBACK waits until its cursors are placed, so the client gets all that is published afterwards. No
  *     message of a subscription precedes its SUBACK.
  * (2) If the store keeps a subscription, both replies also wait for the commit.
- * (3) Subscribing again keeps the cursor. */
+ * (3) Subscribing again keeps the cursor.
+ * (4) An UNSUBACK follows the retained messages of its filters. The client's input goes on meanwhile. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_SUBSCRIBE_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_SUBSCRIBE_H
 
@@ -16,6 +17,7 @@ bool mqtt_on_unsubscribe(struct mqtt_conn *c, const struct mqtt_packet *p);
 /* Places cursors, submits commands, and sends the replies that are due. Only input() may call it. */
 void mqtt_subs_advance(struct mqtt_conn *c);
 bool mqtt_subs_are_settled(const struct mqtt_conn *c); /* no packet waits for its reply */
+bool mqtt_subs_are_placed(const struct mqtt_conn *c);  /* likewise, except for (4) */
 void mqtt_request_replied(struct mqtt_conn *c, uint32_t tag, dun_err e);
 
 #endif

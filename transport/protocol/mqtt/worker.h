@@ -7,7 +7,11 @@
 #include "store/sessions/command.h"
 #include "transport/hub/client.h"
 
-enum { MQTT_BATCHES_MAX = 8 /* of commands, in flight */ };
+enum {
+    MQTT_BATCHES_MAX = 8, /* of commands, in flight */
+    /* Only hundreds of shares take more to save, and then need a further command. */
+    MQTT_COMMANDS_BYTES = 512 << 10
+};
 
 struct mqtt_worker {
     struct session *session;
@@ -18,8 +22,8 @@ struct mqtt_worker {
     struct dun_buf notices;        /* of struct store_msg *, each with a reference */
     struct dun_map conns;          /* those that have logged in and not ended, by id */
     struct dun_map subs;           /* of all connections */
-    struct dun_map unacknowledged; /* deliveries; see deliver.c */
-    struct dun_list unsaved;       /* positions; see position.h */
+    struct dun_map unacknowledged; /* deliveries; see window.c */
+    struct dun_list unsaved;       /* of struct mqtt_work; see position.h */
     uint32_t prompt_saves;         /* in this second */
     struct dun_buf commands;       /* not submitted yet; each run of them is msgpack bytes */
     size_t commands_at;

@@ -1,0 +1,154 @@
+/* transport/protocol/mqtt/window.c: see the header. */
+#include "transport/protocol/mqtt/window.h"
+
+#include "transport/protocol/mqtt/order.h"
+
+enum {
+    GROWTH =
+        4, /* The window holds so many seconds of work, and grows so many times in a stalled second. */
+    PATIENCE_MS = 1000
+};
+
+/* The ids of connections are random, so two of them hardly lie within 65,535 of each other. */
+static uint64_t window_key(const struct mqtt_conn *c, uint16_t id)
+{
+    return c->node.hash + id;
+}
+
+static struct dun_map *table_of(const struct mqtt_conn *c)
+{
+    return &mqtt_worker_of(c->session->hub)->unacknowledged;
+}
+
+static struct mqtt_sent *find_sent(const struct mqtt_conn *c, uint16_t id)
+{
+    return DUN_ITEM(dun_map_get(table_of(c), window_key(c, id)), struct mqtt_sent, node);
+}
+
+struct mqtt_sent *mqtt_window_add(struct mqtt_conn *c, uint16_t id, uint8_t qos)
+{
+    while (find_sent(c, id) != NULL)
+        id = (uint16_t)(id % UINT16_MAX + 1);
+    struct mqtt_sent *sent = dun_malloc(sizeof *sent);
+    *sent = (struct mqtt_sent){.delivery.packet_id = id,
+                               .awaits = qos == 1 ? MQTT_PUBACK : MQTT_PUBREC};
+    dun_map_insert(table_of(c), &sent->node, window_key(c, id));
+    dun_list_append(&mqtt_work(c)->window, &sent->in_window);
+    c->work->window_count++;
+    return sent;
+}
+
+static void remove_sent(struct mqtt_conn *c, struct mqtt_sent *sent)
+{
+    dun_map_remove(table_of(c), &sent->node);
+    dun_list_remove(&sent->in_window);
+    dun_list_remove(&sent->in_position);
+    c->work->window_count--;
+    dun_free(sent);
+}
+
+void mqtt_drop_window(struct mqtt_conn *c)
+{
+    if (c->work == NULL) return;
+    DUN_LIST_EACH_SAFE (sent, &c->work->window, struct mqtt_sent, in_window)
+        remove_sent(c, sent);
+}
+
+/* ---- its size ---- */
+
+static void set_limit(struct mqtt_conn *c, uint32_t limit)
+{
+    c->window_limit = (uint16_t)(limit < MQTT_WINDOW_MAX ? limit : MQTT_WINDOW_MAX);
+}
+
+static void count_ack(struct mqtt_conn *c)
+{
+    uint16_t now_s = (uint16_t)session_now_s(c->session->hub);
+    if (c->acks_s != now_s) {
+        set_limit(c, GROWTH * c->acks);
+        c->acks = 0;
+        c->acks_s = now_s;
+    }
+    if (c->acks < MQTT_WINDOW_MAX) c->acks++;
+    if (GROWTH * c->acks > c->window_limit) set_limit(c, GROWTH * c->acks);
+    c->work->full_ms = 0;
+}
+
+bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
+{
+    struct session *s = c->session;
+    if (mqtt_window_has_room(c)) return true;
+    if (c->work->full_ms == 0) c->work->full_ms = s->hub->now_ms;
+    if (mqtt_sub_is_shared(ms) && ms->position->blocked_ms == 0)
+        ms->position->blocked_ms = s->hub->now_ms;
+    if (s->due_s > session_now_s(s->hub) + 1) session_arm(s, session_now_s(s->hub) + 1);
+    mqtt_order_block(c, ms);
+    return false;
+}
+
+/* ---- members of shares ---- */
+
+/* A member is busy once its window has held it back for a second. It takes work again when it has caught up,
+ * and has emptied half of its window. Returns true if it has just become busy. */
+static bool judge_member(const struct mqtt_conn *c, struct mqtt_position *p)
+{
+    const struct sub *cursor = p->sub->cursor;
+    bool was_busy = mqtt_position_is_busy(p);
+    if (cursor != NULL && !sub_is_placing(cursor) && !sub_is_behind(cursor)) p->blocked_ms = 0;
+    if (p->blocked_ms != 0) {
+        if (c->session->hub->now_ms - p->blocked_ms >= PATIENCE_MS) mqtt_position_set_busy(p, true);
+    } else if (c->work == NULL ||
+               (c->work->full_ms == 0 && 2 * c->work->window_count <= mqtt_window_size(c))) {
+        mqtt_position_set_busy(p, false);
+    }
+    return !was_busy && mqtt_position_is_busy(p);
+}
+
+bool mqtt_window_tick(struct mqtt_conn *c)
+{
+    struct mqtt_work *w = c->work;
+    bool is_blocked = w != NULL && !dun_list_empty(&w->blocked), goes_on = is_blocked,
+         gives_way = false;
+    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
+        if (!mqtt_sub_is_shared(ms)) break;
+        gives_way |= judge_member(c, ms->position);
+        goes_on |= ms->position->blocked_ms != 0 || mqtt_position_is_busy(ms->position);
+    }
+    if (!is_blocked || w->full_ms == 0 || c->session->hub->now_ms - w->full_ms < PATIENCE_MS)
+        return goes_on;
+    if (!gives_way) set_limit(c, GROWTH * mqtt_window_size(c));
+    mqtt_order_requeue(c, true);
+    return true;
+}
+
+/* ---- acknowledgements ---- */
+
+static void take_last_ack(struct mqtt_conn *c, struct mqtt_sent *sent)
+{
+    struct mqtt_position *p = sent->position;
+    if (p != NULL) mqtt_position_acknowledged(sent);
+    remove_sent(c, sent);
+    count_ack(c);
+    if (c->work->is_stalled) mqtt_order_requeue(c, false);
+    if (p != NULL && p->is_shared) (void)judge_member(c, p);
+    if (!dun_list_empty(&c->work->blocked)) hub_lag(c->session);
+}
+
+void mqtt_on_ack(struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    struct mqtt_sent *sent = find_sent(c, p->id);
+    bool repeats = sent != NULL && p->type == MQTT_PUBREC && sent->awaits == MQTT_PUBCOMP;
+    if (sent != NULL && sent->awaits != p->type && !repeats) {
+        mqtt_conn_refuse(
+            c, dun_slice("", 0),
+            (struct mqtt_problem){MQTT_PROTOCOL_ERROR,
+                                  "the acknowledgement does not fit the message's QoS"});
+    } else if (p->type == MQTT_PUBREC && p->ack.reason < MQTT_UNSPECIFIED) {
+        struct mqtt_problem result = {sent != NULL ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL};
+        if (sent != NULL) sent->awaits = MQTT_PUBCOMP;
+        mqtt_write_ack(mqtt_packet(c), c->version, MQTT_PUBREL, p->id, result);
+        mqtt_send(c, 0);
+    } else if (sent != NULL) {
+        take_last_ack(c, sent);
+    }
+}
