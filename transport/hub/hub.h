@@ -122,6 +122,9 @@ struct hub_ops {
     bool (*input_waits)(struct session *s);
     /* Whether the client of @s has closed or reset its connection. May be NULL. */
     bool (*has_hung_up)(struct session *s);
+    /* Returns true if the socket of @s has unread input, or its end. The worker then reads once more, even
+     * if the protocol wants no input, and resumes @s. NULL only if has_hung_up is. */
+    bool (*read_ahead)(struct session *s);
     /* Appends the name in the verified certificate of an MQTT client, or nothing if it has no name.
      * Returns false if there is no such certificate, or if it was taken before. May be NULL. */
     bool (*take_certificate)(struct session *s, struct dun_buf *name);

@@ -33,7 +33,10 @@ enum mqtt_state {
 struct mqtt_work {
     struct mqtt_conn *conn;
     const struct verdict *verdict; /* the backend's, while its CONNECT runs again */
-    struct dun_buf takeover;       /* the ATTACH for a second attempt; see connect.c */
+    /* connect.c */
+    struct dun_buf takeover; /* its ATTACH, until an attempt has succeeded */
+    uint64_t obstacle;       /* the result of the last attempt that did nothing */
+    uint8_t attempts;
     /* publish.c */
     struct dun_buf replies; /* that it is owed, in the order of its packets */
     uint32_t first_reply;   /* the tag of the first one in `replies` */
@@ -87,6 +90,7 @@ struct mqtt_conn {
     bool waits : 1;       /* its next packet cannot run yet */
     bool is_held : 1;     /* the hub has put off a request, which no other may overtake */
     bool keeps_will : 1;
+    bool has_will : 1;
     bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */
     bool has_new_expiry : 1;                  /* from its DISCONNECT */
     bool awaits_session : 1, is_resumed : 1;  /* see connect.c */
