@@ -173,6 +173,18 @@ static uint32_t grant_delay(const struct session_run *run, const struct session_
                                                                             : 0;
 }
 
+/* Returns 0 if the ATTACH or REPLACE @e may have the session @r, and otherwise its result; see (4). */
+static uint64_t attach_obstacle(const struct session_run *run, const struct session_record *r,
+                                const struct session_entry *e)
+{
+    uint64_t last = r->by_conn.hash;
+    if (e->type == SESSION_REPLACE) return rules_replace_yields(last != e->conn) ? last : 0;
+    if ((e->flags & SESSION_IF_FREE) == 0) return 0;
+    if (!session_has_level_3(run)) return r->owner != NULL ? SESSION_IN_USE : 0;
+    bool ends_session = (e->flags & SESSION_CLEAN) != 0 || e->expiry_s == 0;
+    return r->owner != NULL || rules_attach_spares_session(ends_session) ? last : 0;
+}
+
 static dun_err attach(struct session_run *run, const struct session_entry *e)
 {
     struct session_table *t = run->table;
@@ -185,8 +197,9 @@ static dun_err attach(struct session_run *run, const struct session_entry *e)
     struct session_record *r = session_find(t, key);
     if (!has_room_to_attach(run, key, r, e)) return DUN_E_STATE_FULL;
     uint32_t delay_s = grant_delay(run, r, e);
-    if (r != NULL && r->owner != NULL && (e->flags & SESSION_IF_FREE) != 0) {
-        run->result = SESSION_IN_USE;
+    uint64_t obstacle = r != NULL ? attach_obstacle(run, r, e) : 0;
+    if (obstacle != 0) {
+        run->result = obstacle;
         return DUN_OK;
     }
     if (r != NULL) r = r->owner != NULL ? take_over(run, r) : follow_clock(run, r);
@@ -231,7 +244,8 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
 {
     struct session_record *r = session_of_conn(run->table, e->conn);
     switch (e->type) {
-    case SESSION_ATTACH: return attach(run, e);
+    case SESSION_ATTACH:
+    case SESSION_REPLACE: return attach(run, e);
     case SESSION_DETACH: detach(run, e); return DUN_OK;
     case SESSION_RETIRE: retire(run, e->worker); return DUN_OK;
     case SESSION_REMOVE: return remove_session(run, e);
@@ -248,7 +262,6 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
     case SESSION_SAVE_WINDOW:
     case SESSION_SAVE_OFFERED:
     case SESSION_BUSY:
-    case SESSION_REPLACE:
     case SESSION_WINDOW:
     case SESSION_ADOPTED:
     case SESSION_TAKEN_OVER:

@@ -2,7 +2,10 @@
  * (1) A publish or command with a running number counts only if its connection has a session, and if that
  *     number is the connection's next. It uses the number up, even if it is then refused for lack of room.
  * (2) A will is published by the operation that ends its connection or its delay, and so at most once.
- * (3) A publish with QoS 2 and the record of its identifier are one operation. */
+ * (3) A publish with QoS 2 and the record of its identifier are one operation.
+ * (4) From format level 3, an ATTACH with SESSION_IF_FREE neither takes over a connection nor ends a session.
+ *     Its result is then the id of the session's last connection, which a REPLACE must name. If another has
+ *     come since, the REPLACE only returns that one's id. So an abandoned CONNECT that is late does no harm. */
 #ifndef DUN_STORE_SESSIONS_APPLY_H
 #define DUN_STORE_SESSIONS_APPLY_H
 

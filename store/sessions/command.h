@@ -14,16 +14,16 @@ enum {
     SESSION_CLIENT_MAX = 1024, /* bytes of a client id */
     SESSION_FILTER_MAX = 2 * DUN_CHANNEL_MAX,
     SESSION_SUBS_BYTES_MAX = 960 << 10, /* of a session, so that one command can name them all */
-    SESSION_WINDOW_MAX = 1024, /* deliveries in one entry */
+    SESSION_WINDOW_MAX = 1024,          /* deliveries in one entry */
     SESSION_SLOTS = 32,                 /* of a share */
     SESSION_MEMBERS_MAX = 1024 /* a share with so many connected members takes no new one */
 };
 
-/* The seq in the result of commands. */
+/* The seq in the result of commands. It may also be the id of a connection; see (4) of apply.h. */
 enum {
     SESSION_DONE = 1,
     SESSION_FOUND, /* an ATTACH has resumed a session, or a REMOVE has ended one */
-    SESSION_IN_USE /* an ATTACH with SESSION_IF_FREE has done nothing */
+    SESSION_IN_USE /* an ATTACH with SESSION_IF_FREE has done nothing, below format level 3 */
 };
 
 /* The numbers are in logs and files. */
@@ -69,7 +69,7 @@ enum session_flag {
         1 << 3,                 /* SUBSCRIBE, SAVE: retained messages are yet to be acknowledged */
     SESSION_RETURNS = 1 << 4,   /* SAVE_SLOT: its holder gives it back */
     SESSION_NEW_EPOCH = 1 << 5, /* RESUMED: messages may be lost since its last connection began */
-    SESSION_IF_FREE = 1 << 6    /* ATTACH: it takes over no connection */
+    SESSION_IF_FREE = 1 << 6    /* ATTACH: it takes over no connection; see (4) of apply.h */
 };
 
 /* The fields mean the same as those of state.h. */
@@ -80,7 +80,7 @@ struct session_entry {
     uint64_t id, options, identifier, slot, lease;
     uint64_t seq, sent_to; /* offsets; the store lowers them to the tree's head */
     struct dun_slice peer, user, client, filter;
-    struct dun_slice will; /* an encoded publish (store/op.h) to the same tree, or empty */
+    struct dun_slice will;   /* an encoded publish (store/op.h) to the same tree, or empty */
     struct dun_slice window; /* deliveries in the order of their sending; see below */
 };
 

@@ -11,6 +11,8 @@
     X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")  \
     X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again") \
     X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")  \
+    X(BLIND_REPLACE, blind_replace, "a late CONNECT takes over a newer connection")     \
+    X(FIRST_ATTACH_ENDS, first_attach_ends, "a late CONNECT erases a session")          \
     X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")        \
     X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")           \
     X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values") \
@@ -39,6 +41,17 @@ static inline bool rules_number_refuses(bool skips)
 static inline bool rules_takeover_ends_connection(void)
 {
     return !DUN_MUTATE(MUTATION_LATE_WILL);
+}
+
+/* A CONNECT may have waited in a frozen peer, while its client has gone on elsewhere. */
+static inline bool rules_attach_spares_session(bool would_end_it)
+{
+    return would_end_it && !DUN_MUTATE(MUTATION_FIRST_ATTACH_ENDS);
+}
+
+static inline bool rules_replace_yields(bool has_other_connection)
+{
+    return has_other_connection && !DUN_MUTATE(MUTATION_BLIND_REPLACE);
 }
 
 static inline bool rules_publish_records_identifier(void)

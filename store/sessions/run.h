@@ -21,6 +21,12 @@ struct session_run {
     size_t channel_len;
 };
 
+/* If not, a voter of release 0.4.0 may apply the operation too, and must get the same result. */
+static inline bool session_has_level_3(const struct session_run *run)
+{
+    return run->fence->limit.bytes_max != 0;
+}
+
 static inline bool session_may_grow(const struct session_run *run, struct dun_slice user,
                                     enum store_growth growth, uint64_t bytes)
 {

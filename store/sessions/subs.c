@@ -34,8 +34,7 @@ static bool is_share_full(const struct session_run *run, const struct session_sh
 {
     uint32_t connected = 0;
     if (share == NULL || share->member_count < SESSION_MEMBERS_MAX) return false;
-    /* Release 0.4.0 may apply an operation without a limit too, and counts the absent members. */
-    if (run->fence->limit.bytes_max == 0) return true;
+    if (!session_has_level_3(run)) return true; /* release 0.4.0 counts the absent members too */
     DUN_LIST_EACH (sub, &share->members, const struct session_sub, in_share)
         if (sub->state->record->owner == NULL || ++connected == SESSION_MEMBERS_MAX) break;
     return connected == SESSION_MEMBERS_MAX;
