@@ -9,7 +9,7 @@ enum {
     ROOM_FACTOR = 4,         /* see (2) */
     RESERVE_FACTOR = 8,      /* with it, a lone user stops at 111 % of state_memory */
     HARD_RESERVE_SHARE = 16, /* the reserve above a hard limit is this part of it */
-    IDENTIFIERS_SHARE = 32,  /* likewise for all packet identifiers together */
+    IDENTIFIERS_SHARE = 32,  /* likewise for all packet identifiers, and for all deliveries */
     SPARED_ROOM_SHARE =
         16 /* exempt bytes leave this part of the room that would be there without them */
 };
@@ -51,8 +51,10 @@ bool store_state_admits(const struct store_group *g, const struct store_publish_
         return !o->fence.state_full ||
                (growth != STORE_GROWTH_SESSION && growth != STORE_GROWTH_RESUMED_WILL);
     }
-    if (bytes == 0 || (growth == STORE_GROWTH_FEW_IDENTIFIERS &&
-                       t->states.unreleased_bytes < limit.bytes_max / IDENTIFIERS_SHARE))
+    uint64_t pool = limit.bytes_max / IDENTIFIERS_SHARE;
+    if (bytes == 0 ||
+        (growth == STORE_GROWTH_FEW_IDENTIFIERS && t->states.unreleased_bytes < pool) ||
+        (growth == STORE_GROWTH_FEW_DELIVERIES && t->states.delivery_bytes < pool))
         return true;
     struct fill f = {limit, limit.other_bytes + store_group_use(g).value_bytes, t->exempt_bytes};
     return has_room(f, session_user_bytes(&t->users, user), bytes,

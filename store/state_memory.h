@@ -53,6 +53,7 @@ enum store_growth {
     STORE_GROWTH_WILL_UPDATE,    /* a will enlarges a value */
     STORE_GROWTH_RESUMED_WILL,   /* a session is resumed with a large will */
     STORE_GROWTH_DELAYED_WILL,   /* a resumed session's will is to outlast its connection */
+    STORE_GROWTH_FEW_DELIVERIES, /* a small window, or the first pending deliveries of a share */
     STORE_GROWTH_FEW_IDENTIFIERS /* the first packet identifiers of a session */
 };
 

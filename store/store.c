@@ -413,6 +413,7 @@ static void apply_epoch(struct store_group *g, const struct store_op *op, struct
     g->epoch++;
     if (g->epoch < op->epoch.epoch) g->epoch = op->epoch.epoch;
     out->epoch = g->epoch_floor = g->epoch;
+    session_table_mark_ghosts(g->sessions);
     out->resync = true;
 }
 

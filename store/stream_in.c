@@ -103,7 +103,7 @@ static dun_err read_session(struct store_stream_in *in, struct mp_reader *r)
     struct store_group *g = &in->group;
     store_group_open_sessions(in->store, g);
     backlogs_set_loading(g->backlogs, true);
-    bool is_valid = session_read(r, g->sessions);
+    bool is_valid = session_read(r, g->sessions, g->epoch_floor);
     backlogs_set_loading(g->backlogs, false);
     return is_valid ? DUN_OK : DUN_E_MALFORMED;
 }

@@ -147,8 +147,11 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     write_tables(o, &s->groups[group], op);
     if (s->new_formats && s->groups[group].skips != NULL && rules_snapshot_has_skips())
         store_write_skips(table_record(o, STORE_RECORD_SKIPS), &s->groups[group]);
-    if (rules_snapshot_has_sessions())
-        session_table_write(s->groups[group].sessions, &(struct session_sink){session_record, o});
+    if (rules_snapshot_has_sessions()) {
+        const struct session_sink sink = {session_record, o};
+        session_table_write(s->groups[group].sessions, &sink);
+        if (s->copies_owed) session_table_write_ghosts(s->groups[group].sessions, &sink);
+    }
     hold_values(o, &s->groups[group].values);
     store_walk_begin(&o->walk, &s->groups[group], s->namespace_count,
                      s->copies_owed && rules_stream_has_owed());

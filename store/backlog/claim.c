@@ -89,11 +89,14 @@ void backlog_claim_drop(struct backlogs *all, struct backlog_claim *claim)
     backlog_destroy_if_unused(all, b);
 }
 
-struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim)
+struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim, uint64_t sent_to,
+                                     uint64_t unacknowledged)
 {
     const struct backlog_queue *q = claim->backlog != NULL ? claim->backlog->queue : NULL;
     const struct msg_entry *first = q != NULL ? msg_set_after(&q->msgs, claim->position.key) : NULL;
     if (first == NULL) return (struct backlog_lag){0};
-    return (struct backlog_lag){msg_set_count_after(&q->msgs, claim->position.key),
-                                first->msg->time_ms};
+    uint64_t kept = msg_set_count_after(&q->msgs, claim->position.key), owed = kept;
+    if (sent_to > claim->position.key)
+        owed = msg_set_count_after(&q->msgs, sent_to) + unacknowledged;
+    return (struct backlog_lag){owed < kept ? owed : kept, first->msg->time_ms};
 }

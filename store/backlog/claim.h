@@ -26,7 +26,8 @@ struct backlog_lag {
     uint64_t oldest_ms; /* the group's clock at the first of them; 0: there is none */
 };
 
-/* Reader. */
-struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim);
+/* Reader. Of the messages up to @sent_to, it counts no more than @unacknowledged. */
+struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim, uint64_t sent_to,
+                                     uint64_t unacknowledged);
 
 #endif

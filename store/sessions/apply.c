@@ -6,6 +6,7 @@
 #include "store/sessions/list.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/subs.h"
+#include "store/sessions/window.h"
 #include "store/tree.h"
 
 dun_err sessions_admit(struct store_group *g, const struct store_publish_options *o,
@@ -129,8 +130,13 @@ static void resume(struct session_run *run, struct session_record *r)
     struct session_state *s = r->state;
     dun_min_heap_remove(&run->table->states.heap, &s->due);
     session_state_leave_slots(&run->table->states, s);
-    for (uint32_t i = 0; i < s->sub_count; i++)
+    for (uint32_t i = 0; i < s->sub_count; i++) {
         session_notify(run, r, session_sub_entry(s->subs[i]));
+        if (session_sub_has_window(s->subs[i]))
+            session_notify(run, r, session_window_entry(s->subs[i]));
+    }
+    if (session_has_level_3(run) && rules_epoch_voids_identifiers(s->epoch != run->epoch))
+        session_state_release_all(&run->table->states, s);
     for (uint32_t i = 0; i < s->unreleased.count; i++)
         session_notify(
             run, r, (struct session_entry){.type = SESSION_UNRELEASED, .id = s->unreleased.at[i]});
@@ -254,14 +260,14 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
         if (r != NULL && r->owner == NULL) (void)follow_clock(run, r);
         return DUN_OK;
     case SESSION_SAVE:
+    case SESSION_SAVE_WINDOW:
+    case SESSION_SAVE_OFFERED:
+    case SESSION_BUSY:
     case SESSION_SAVE_SLOT: session_save(run, e); return DUN_OK;
     case SESSION_SUBSCRIBE:
     case SESSION_UNSUBSCRIBE:
     case SESSION_RELEASE:
     case SESSION_CLEAR: return apply_fenced(run, e);
-    case SESSION_SAVE_WINDOW:
-    case SESSION_SAVE_OFFERED:
-    case SESSION_BUSY:
     case SESSION_WINDOW:
     case SESSION_ADOPTED:
     case SESSION_TAKEN_OVER:

@@ -2,6 +2,7 @@
 #include "store/sessions/clean.h"
 
 #include "store/group.h"
+#include "store/sessions/rules.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
 
@@ -21,7 +22,9 @@ static const struct session_owner *find_gone(struct session_table *t,
     DUN_MAP_EACH (o, &t->owners, struct session_owner, node) {
         if (after_break || o->alive_ms == 0 || j->is_alive(j->ctx, o->peer, o->boot))
             o->alive_ms = j->now_ms;
-        if (o->retired || j->now_ms - o->alive_ms >= SESSIONS_GRACE_MS) gone = o;
+        if (o->retired || rules_epoch_ends_connections(o->is_ghost) ||
+            j->now_ms - o->alive_ms >= SESSIONS_GRACE_MS)
+            gone = o;
     }
     return gone;
 }

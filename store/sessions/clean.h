@@ -1,6 +1,8 @@
 /* store/sessions/clean.h: finds the sessions that a group's primary has to clean up.
  * A dead peer cannot end its connections, so the primary does, and that publishes their wills. A wrong
  * suspicion costs those wills and a reconnect, but nothing else, because of the fence (apply.h).
+ * Connections from before a new epoch are ghosts: their workers have closed them, perhaps in the lost part of
+ * the log, and will not do so again. The primary ends those too, although their peers are alive.
  * The primary also names the sessions whose delayed will or end is due. */
 #ifndef DUN_STORE_SESSIONS_CLEAN_H
 #define DUN_STORE_SESSIONS_CLEAN_H

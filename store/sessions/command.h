@@ -14,7 +14,7 @@ enum {
     SESSION_CLIENT_MAX = 1024, /* bytes of a client id */
     SESSION_FILTER_MAX = 2 * DUN_CHANNEL_MAX,
     SESSION_SUBS_BYTES_MAX = 960 << 10, /* of a session, so that one command can name them all */
-    SESSION_WINDOW_MAX = 1024,          /* deliveries in one entry */
+    SESSION_WINDOW_MAX = 1024,          /* deliveries in one entry, except for SAVE_OFFERED */
     SESSION_SLOTS = 32,                 /* of a share */
     SESSION_MEMBERS_MAX = 1024 /* a share with so many connected members takes no new one */
 };
@@ -48,8 +48,8 @@ enum session_entry_type {
     SESSION_UNRELEASED, /* before RESUMED */
     SESSION_RESUMED,    /* `conn` has got all of its session; `seq` is the tree's head */
     SESSION_LENT,
-    SESSION_RECALLED, /* the holder is to return the slot after its last acknowledgement */
-    SESSION_PRUNE,    /* a command, from FORMAT_PRUNE on; see list.h */
+    SESSION_RECALLED, /* the holder is to return the slot; with SAVE_SLOT, after its last acknowledgement */
+    SESSION_PRUNE, /* a command, from FORMAT_PRUNE on; see list.h */
     /* The rest need FORMAT_WINDOWS. */
     SESSION_SAVE_WINDOW, /* as SAVE; up to `sent_to`, only the messages in `window` are unacknowledged */
     SESSION_WINDOW,      /* a notice with what that has saved, right after its SUBSCRIBE */

@@ -10,7 +10,9 @@ enum {
     SESSION_STATE_COST = 96,
     SESSION_SHARE_COST = 1344,
     SESSION_UNRELEASED_COST = 4,
-    /* A text adds to each of these three. */
+    SESSION_PENDING_COST = 64,
+    /* A text adds to each of these four. */
+    SESSION_WINDOW_BYTES = 16,
     SESSION_RECORD_BYTES = 112,
     SESSION_SUB_BYTES = 80,
     SESSION_WILL_BYTES = 16,
@@ -18,7 +20,12 @@ enum {
 };
 
 /* Ordinary clients cannot work with less than this; see store/state_memory.h. */
-enum { SESSION_SMALL_WILL_MAX = 1024, SESSION_FEW_SHARES = 8, SESSION_FEW_UNRELEASED = 64 };
+enum {
+    SESSION_SMALL_WILL_MAX = 1024,
+    SESSION_FEW_SHARES = 8,
+    SESSION_FEW_UNRELEASED = 64,
+    SESSION_FEW_DELIVERIES = 64
+};
 
 static inline uint64_t session_cost(uint64_t bytes)
 {
@@ -33,6 +40,11 @@ static inline uint64_t session_sub_cost(struct dun_slice filter)
 static inline uint64_t session_will_cost(struct dun_slice will)
 {
     return will.len == 0 ? 0 : session_cost(SESSION_WILL_BYTES + will.len);
+}
+
+static inline uint64_t session_window_cost(size_t len)
+{
+    return len == 0 ? 0 : session_cost(SESSION_WINDOW_BYTES + len);
 }
 
 #endif

@@ -49,11 +49,20 @@ static bool is_selected(const struct session_list *list, const struct session_re
 
 enum { LAG_VISITS = 15 }; /* what it costs to count in a backlog, which may be long */
 
+static struct backlog_lag lag_of(const struct session_sub *sub)
+{
+    const struct session_share *share = sub->share;
+    if (share != NULL)
+        return backlog_claim_lag(&share->claim, session_share_lowest_seq(share),
+                                 share->pending.count);
+    if (sub->window == NULL) return backlog_claim_lag(&sub->claim, sub->seq, 0);
+    return backlog_claim_lag(&sub->claim, sub->window->sent_to, sub->window->count);
+}
+
 /* Returns its cost in visits. */
 static uint32_t add_lag(struct session_view *v, const struct session_sub *sub, uint64_t now_ms)
 {
-    struct backlog_lag lag =
-        backlog_claim_lag(sub->share != NULL ? &sub->share->claim : &sub->claim);
+    struct backlog_lag lag = lag_of(sub);
     v->owed += lag.messages;
     if (lag.messages != 0 && now_ms > lag.oldest_ms + v->behind_ms)
         v->behind_ms = now_ms - lag.oldest_ms;

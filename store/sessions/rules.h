@@ -5,17 +5,24 @@
 #include "store/rules.h"
 
 /* X(constant, name, what it breaks) */
-#define SESSION_MUTATION_MAP(X)                                                         \
-    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing")  \
-    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                  \
-    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")  \
-    X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again") \
-    X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")  \
-    X(BLIND_REPLACE, blind_replace, "a late CONNECT takes over a newer connection")     \
-    X(FIRST_ATTACH_ENDS, first_attach_ends, "a late CONNECT erases a session")          \
-    X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")        \
-    X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")           \
-    X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values") \
+#define SESSION_MUTATION_MAP(X)                                                                \
+    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing")         \
+    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                         \
+    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")         \
+    X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again")        \
+    X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")         \
+    X(BLIND_REPLACE, blind_replace, "a late CONNECT takes over a newer connection")            \
+    X(FIRST_ATTACH_ENDS, first_attach_ends, "a late CONNECT erases a session")                 \
+    X(STALE_WINDOW, stale_window, "a late save replaces a newer window")                       \
+    X(VALUES_FORGOTTEN, values_forgotten, "a window without room loses its retained messages") \
+    X(NO_STAMP, no_stamp, "a late save removes a delivery that its member has adopted since")  \
+    X(SLOT_SKIPS_REFUSED, slot_skips_refused, "a slot passes a delivery that has no room")     \
+    X(UNCLAIMED_PENDING, unclaimed_pending, "a backlog releases a share's pending message")    \
+    X(OLD_IDENTIFIERS, old_identifiers, "after a restore, a new publish counts as a repeat")   \
+    X(GHOSTS_STAY, ghosts_stay, "a connection from before a restore keeps its slots")          \
+    X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")               \
+    X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")                  \
+    X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values")        \
     X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -62,6 +69,47 @@ static inline bool rules_publish_records_identifier(void)
 static inline bool rules_slot_waits_for_return(bool is_held)
 {
     return is_held && !DUN_MUTATE(MUTATION_SLOT_LENT_TWICE);
+}
+
+/* Saves may be reordered, and an older window lacks what was sent since. */
+static inline bool rules_window_is_ignored(bool is_stale)
+{
+    return is_stale && !DUN_MUTATE(MUTATION_STALE_WINDOW);
+}
+
+/* See (2) of window.h. */
+static inline bool rules_values_need_window(bool are_unsaved)
+{
+    return are_unsaved && !DUN_MUTATE(MUTATION_VALUES_FORGOTTEN);
+}
+
+/* See (3) of pending.h. */
+static inline bool rules_entry_predates_delivery(bool has_earlier_lease)
+{
+    return has_earlier_lease && !DUN_MUTATE(MUTATION_NO_STAMP);
+}
+
+/* See (1) of pending.h. */
+static inline bool rules_slot_stops_without_room(void)
+{
+    return !DUN_MUTATE(MUTATION_SLOT_SKIPS_REFUSED);
+}
+
+static inline bool rules_claim_covers_pending(bool has_pending)
+{
+    return has_pending && !DUN_MUTATE(MUTATION_UNCLAIMED_PENDING);
+}
+
+/* The lost part of the log may have released an identifier, and a duplicate is better than a loss. */
+static inline bool rules_epoch_voids_identifiers(bool is_new_epoch)
+{
+    return is_new_epoch && !DUN_MUTATE(MUTATION_OLD_IDENTIFIERS);
+}
+
+/* See clean.h. */
+static inline bool rules_epoch_ends_connections(bool is_ghost)
+{
+    return is_ghost && !DUN_MUTATE(MUTATION_GHOSTS_STAY);
 }
 
 /* Unless the operator has set a hard limit, small users go on beyond state_memory. */

@@ -33,6 +33,17 @@ static inline bool session_may_grow(const struct session_run *run, struct dun_sl
     return store_state_admits(run->group, &run->op->publish.options, user, growth, bytes);
 }
 
+/* Returns true if the window or the share of @sub may grow by @bytes, to @count deliveries. */
+static inline bool session_may_add_deliveries(const struct session_run *run,
+                                              const struct session_sub *sub, uint32_t count,
+                                              uint64_t bytes)
+{
+    return session_may_grow(run, session_key_of(sub->state->record).user,
+                            count <= SESSION_FEW_DELIVERIES ? STORE_GROWTH_FEW_DELIVERIES
+                                                            : STORE_GROWTH_SESSION,
+                            bytes);
+}
+
 /* Sends @notice about the connection of @r to the worker that serves it. */
 void session_notify(struct session_run *run, const struct session_record *r,
                     struct session_entry notice);

@@ -22,7 +22,51 @@ static void charge_unreleased(struct session_states *all, const struct session_s
     charge_state(all, s, before, after);
 }
 
+static void charge_deliveries(struct session_states *all, const struct session_state *s,
+                              uint64_t before, uint64_t after)
+{
+    all->delivery_bytes = all->delivery_bytes - before + after;
+    charge_state(all, s, before, after);
+}
+
 /* ---- shares ---- */
+
+struct session_member *session_member_of(struct session_sub *sub)
+{
+    if (sub->member == NULL) sub->member = dun_calloc(1, sizeof *sub->member);
+    return sub->member;
+}
+
+void session_pending_add(struct session_states *all, struct session_sub *sub,
+                         struct session_delivery d, uint64_t stamp, bool is_orphan)
+{
+    uint32_t index = session_slot_of(d.offset);
+    struct session_pending *p = dun_calloc(1, sizeof *p);
+    p->stamp = stamp;
+    p->packet_id = d.packet_id;
+    dun_min_heap_set(&sub->share->pending, &p->offset, d.offset);
+    dun_list_append(is_orphan ? &sub->share->slots[index].orphans
+                              : &session_member_of(sub)->pending[index],
+                    &p->link);
+    charge_deliveries(all, sub->state, 0, SESSION_PENDING_COST);
+}
+
+void session_pending_remove(struct session_states *all, const struct session_sub *sub,
+                            struct session_pending *p)
+{
+    dun_min_heap_remove(&sub->share->pending, &p->offset);
+    dun_list_remove(&p->link);
+    charge_deliveries(all, sub->state, SESSION_PENDING_COST, 0);
+    dun_free(p);
+}
+
+uint64_t session_share_lowest_seq(const struct session_share *share)
+{
+    uint64_t seq = UINT64_MAX;
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+        if (share->slots[i].seq < seq) seq = share->slots[i].seq;
+    return seq;
+}
 
 void session_share_touch(struct session_states *all, struct session_share *share)
 {
@@ -53,8 +97,12 @@ void session_share_join(struct session_states *all, struct session_share *share,
     share->member_count++;
 }
 
-static void leave_slots(struct session_states *all, const struct session_sub *sub)
+static void leave_slots(struct session_states *all, struct session_sub *sub)
 {
+    for (uint32_t i = 0; sub->member != NULL && i < SESSION_SLOTS; i++)
+        dun_list_splice(&sub->share->slots[i].orphans, &sub->member->pending[i]);
+    dun_free(sub->member);
+    sub->member = NULL;
     for (struct session_slot *s = sub->share->slots; s < sub->share->slots + SESSION_SLOTS; s++) {
         if (s->holder != sub) continue;
         s->holder = NULL;
@@ -72,6 +120,9 @@ static void leave_share(struct session_states *all, struct session_sub *sub)
     share->claimants -= sub->is_claimant;
     if (share->claimants == 0) backlog_claim_drop(all->backlogs, &share->claim);
     if (--share->member_count != 0) return;
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+        DUN_LIST_EACH_SAFE (p, &share->slots[i].orphans, struct session_pending, link)
+            session_pending_remove(all, sub, p);
     dun_list_remove(&share->in_changed);
     dun_map_remove(&all->shares, &share->node);
     charge_state(all, sub->state, SESSION_SHARE_COST, 0);
@@ -140,12 +191,28 @@ struct session_entry session_sub_entry(const struct session_sub *sub)
                                   .filter = session_sub_filter(sub)};
 }
 
+void session_sub_set_window(struct session_states *all, struct session_sub *sub, uint64_t sent_to,
+                            struct dun_slice deliveries, uint32_t count)
+{
+    charge_deliveries(all, sub->state, session_sub_window_cost(sub),
+                      session_window_cost(deliveries.len));
+    dun_free(sub->window);
+    sub->window = NULL;
+    if (count == 0) return;
+    sub->window = dun_malloc(sizeof *sub->window + deliveries.len);
+    *sub->window = (struct session_window){sent_to, count, (uint32_t)deliveries.len};
+    memcpy(sub->window->deliveries, deliveries.data, deliveries.len);
+}
+
 void session_sub_remove(struct session_states *all, struct session_sub *sub)
 {
     struct session_state *s = sub->state;
     uint32_t i = lower_bound(s, sub->id);
     memmove(s->subs + i, s->subs + i + 1, (--s->sub_count - i) * sizeof(struct session_sub *));
-    if (sub->share != NULL) leave_share(all, sub);
+    if (sub->share != NULL)
+        leave_share(all, sub);
+    else
+        session_sub_set_window(all, sub, 0, dun_slice("", 0), 0);
     backlog_claim_drop(all->backlogs, &sub->claim);
     s->sub_bytes -= session_sub_bytes(session_sub_filter(sub));
     charge_state(all, s, session_sub_cost(session_sub_filter(sub)), 0);
@@ -166,13 +233,18 @@ struct session_state *session_state_create(struct session_states *all, struct se
     return s;
 }
 
+void session_state_release_all(struct session_states *all, struct session_state *s)
+{
+    uint32_t count = s->unreleased.count;
+    dun_u16_set_deinit(&s->unreleased);
+    charge_unreleased(all, s, count);
+}
+
 void session_state_clear(struct session_states *all, struct session_state *s)
 {
     while (s->sub_count != 0)
         session_sub_remove(all, s->subs[s->sub_count - 1]);
-    uint32_t count = s->unreleased.count;
-    dun_u16_set_deinit(&s->unreleased);
-    charge_unreleased(all, s, count);
+    session_state_release_all(all, s);
 }
 
 void session_state_destroy(struct session_states *all, struct session_state *s)

@@ -13,10 +13,35 @@
 #include "store/sessions/command.h"
 #include "store/sessions/cost.h"
 
+/* See window.h. */
+struct session_window {
+    uint64_t sent_to;
+    uint32_t count, len;
+    uint8_t deliveries[]; /* as in a session_entry; there is at least one */
+};
+
+/* See pending.h. */
+struct session_pending {
+    struct dun_min_node offset; /* in the share's heap */
+    struct dun_list_node link;  /* in its member's list for its slot, or in the slot's orphans */
+    uint64_t stamp;             /* counts only while it has a member */
+    uint16_t packet_id;
+};
+
+/* What a member of a share has during one connection. */
+struct session_member {
+    uint64_t busy;                          /* the counter of SESSION_BUSY */
+    struct dun_list pending[SESSION_SLOTS]; /* see pending.h */
+};
+
 struct session_sub {
     struct session_state *state;
     struct session_share *share; /* NULL: it is an ordinary subscription */
     struct dun_list_node in_share;
+    union {                            /* either may be NULL */
+        struct session_window *window; /* without a share; see window.h */
+        struct session_member *member; /* with one */
+    };
     uint64_t seq;               /* its client has acknowledged all messages up to this offset */
     struct backlog_claim claim; /* local; a member has that of its share instead */
     uint32_t id, identifier;
@@ -29,9 +54,11 @@ struct session_sub {
 
 struct session_slot {
     struct session_sub *holder; /* NULL: it is free */
-    uint64_t seq;               /* as in session_sub, for the messages of this slot */
+    uint64_t seq;               /* its messages up to this offset are acknowledged or pending */
     uint64_t sent_to;           /* an earlier holder may have got the messages up to this offset */
-    uint64_t lease;             /* how often it has been lent */
+    uint64_t lease;             /* how often it has been lent, or its holder has adopted orphans */
+    uint64_t first_lease;       /* with which its holder got it; all leases since then are valid */
+    struct dun_list orphans;    /* its pending deliveries without a member */
     bool is_recalled;
 };
 
@@ -41,8 +68,9 @@ struct session_share {
     struct dun_list_node in_changed;
     struct dun_list members;
     uint32_t member_count;
-    uint32_t claimants;         /* its members with QoS 1 */
-    struct backlog_claim claim; /* local */
+    uint32_t claimants;          /* its members with QoS 1 */
+    struct backlog_claim claim;  /* local */
+    struct dun_min_heap pending; /* all its pending deliveries, by offset */
     struct session_slot slots[SESSION_SLOTS];
 };
 
@@ -64,7 +92,8 @@ struct session_states {
     struct backlogs *backlogs; /* of the group */
     struct dun_map shares;
     struct dun_list changed; /* shares whose slots are yet to be lent; empty between operations */
-    uint64_t bytes, unreleased_bytes; /* the latter are a part of the former */
+    uint64_t bytes;
+    uint64_t unreleased_bytes, delivery_bytes; /* these are parts of `bytes` */
 };
 
 void session_states_deinit(struct session_states *all); /* no state may be left */
@@ -72,10 +101,28 @@ struct session_state *session_state_create(struct session_states *all, struct se
 void session_state_destroy(struct session_states *all, struct session_state *s);
 /* Removes its subscriptions and unreleased identifiers. */
 void session_state_clear(struct session_states *all, struct session_state *s);
-/* Takes back the slots of @s, whose connection has ended or begun, and notes that its shares have changed. */
+/* Takes back the slots and deliveries of @s, whose connection has ended or begun, and touches its shares. */
 void session_state_leave_slots(struct session_states *all, const struct session_state *s);
 void session_state_set_unreleased(struct session_states *all, struct session_state *s, uint16_t id,
                                   bool is_unreleased);
+void session_state_release_all(struct session_states *all, struct session_state *s);
+
+/* Returns true if its QoS is above 0. */
+static inline bool session_sub_is_owed(const struct session_sub *sub)
+{
+    enum { OPTION_QOS = 3 };
+    return (sub->options & OPTION_QOS) != 0;
+}
+
+static inline bool session_sub_has_window(const struct session_sub *sub)
+{
+    return sub->share == NULL && sub->window != NULL;
+}
+
+static inline uint64_t session_sub_window_cost(const struct session_sub *sub)
+{
+    return session_sub_has_window(sub) ? session_window_cost(sub->window->len) : 0;
+}
 
 static inline struct dun_slice session_sub_filter(const struct session_sub *sub)
 {
@@ -88,6 +135,9 @@ struct session_sub *session_sub_add(struct session_states *all, struct session_s
                                     const struct session_entry *e);
 /* Returns the SUBSCRIBE entry that would add @sub. */
 struct session_entry session_sub_entry(const struct session_sub *sub);
+/* Replaces the window of @sub, which is in no share. With a @count of 0, it has none. */
+void session_sub_set_window(struct session_states *all, struct session_sub *sub, uint64_t sent_to,
+                            struct dun_slice deliveries, uint32_t count);
 void session_sub_remove(struct session_states *all, struct session_sub *sub);
 
 /* Makes @sub a member of @share. With NULL, it creates a share with this @hash at the position of @sub. */
@@ -95,5 +145,14 @@ void session_share_join(struct session_states *all, struct session_share *share,
                         struct session_sub *sub);
 void session_share_touch(struct session_states *all,
                          struct session_share *share); /* it has changed */
+/* Returns the `member` of @sub, which is connected, and creates it if there is none. */
+struct session_member *session_member_of(struct session_sub *sub);
+/* Adds @d to the share of @sub, as a delivery of @sub, or with @is_orphan of nobody. */
+void session_pending_add(struct session_states *all, struct session_sub *sub,
+                         struct session_delivery d, uint64_t stamp, bool is_orphan);
+/* @sub is any member of the share. */
+void session_pending_remove(struct session_states *all, const struct session_sub *sub,
+                            struct session_pending *p);
+uint64_t session_share_lowest_seq(const struct session_share *share); /* of its slots */
 
 #endif

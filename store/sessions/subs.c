@@ -1,12 +1,22 @@
 /* store/sessions/subs.c: see the header. */
 #include "store/sessions/subs.h"
 
+#include "store/sessions/pending.h"
 #include "store/sessions/rules.h"
+#include "store/sessions/window.h"
 
 static void raise_to(const struct session_run *run, uint64_t *position, uint64_t seq)
 {
     if (seq > run->head) seq = run->head;
     if (seq > *position) *position = seq;
+}
+
+static void raise_sub(const struct session_run *run, struct session_sub *sub, uint64_t seq)
+{
+    raise_to(run, &sub->seq, seq);
+    if (session_sub_has_window(sub) &&
+        (sub->seq > sub->window->sent_to || !session_sub_is_owed(sub)))
+        session_sub_set_window(&run->table->states, sub, 0, dun_slice("", 0), 0);
 }
 
 /* The result of an operation cannot name single filters, so this judges all its new ones together. */
@@ -51,7 +61,7 @@ dun_err session_subscribe(struct session_run *run, struct session_record *r,
         sub->options = (uint8_t)e->options;
         sub->identifier = (uint32_t)e->identifier;
         sub->owes_values = (e->flags & SESSION_OWES_VALUES) != 0;
-        raise_to(run, &sub->seq, e->seq);
+        raise_sub(run, sub, e->seq);
         session_claim(t, sub);
         return DUN_OK;
     }
@@ -66,16 +76,25 @@ dun_err session_subscribe(struct session_run *run, struct session_record *r,
     return err;
 }
 
-static void save_slot(struct session_run *run, const struct session_sub *sub,
+static void save_slot(struct session_run *run, struct session_sub *sub,
                       const struct session_entry *e)
 {
     struct session_slot *slot = &sub->share->slots[e->slot];
-    if (slot->holder != sub || slot->lease != e->lease) return;
-    raise_to(run, &slot->seq, e->seq);
+    bool holds = slot->holder == sub && e->lease >= slot->first_lease && e->lease <= slot->lease;
+    bool has_list = e->type == SESSION_SAVE_OFFERED;
+    if ((has_list && !session_pending_save(run, sub, e, holds)) || !holds) return;
+    if (!has_list) raise_to(run, &slot->seq, e->seq);
     if ((e->flags & SESSION_RETURNS) == 0) return;
-    raise_to(run, &slot->sent_to, e->sent_to);
+    raise_to(run, &slot->sent_to, has_list ? e->seq : e->sent_to);
     slot->holder = NULL;
     slot->is_recalled = false;
+    session_share_touch(&run->table->states, sub->share);
+}
+
+static void save_busy(struct session_run *run, struct session_sub *sub, uint64_t count)
+{
+    if (sub->state->record->owner == NULL || count <= session_member_of(sub)->busy) return;
+    sub->member->busy = count;
     session_share_touch(&run->table->states, sub->share);
 }
 
@@ -85,24 +104,32 @@ void session_save(struct session_run *run, const struct session_entry *e)
     /* After a rollback, the offsets that a worker knows may belong to other messages. */
     if (r == NULL || r->state == NULL || r->state->epoch != run->epoch) return;
     struct session_sub *sub = session_sub_find(r->state, e->id);
-    if (sub != NULL && e->type == SESSION_SAVE) {
-        raise_to(run, &sub->seq, e->seq);
+    if (sub == NULL) return;
+    if (e->type == SESSION_SAVE) {
         sub->owes_values &= (e->flags & SESSION_OWES_VALUES) != 0;
-    } else if (sub != NULL && sub->share != NULL && e->slot < SESSION_SLOTS) {
+        raise_sub(run, sub, e->seq);
+    } else if (sub->share == NULL) {
+        if (e->type != SESSION_SAVE_WINDOW) return;
+        session_window_save(run, sub, e);
+        raise_sub(run, sub, e->seq);
+    } else if (e->type == SESSION_BUSY) {
+        save_busy(run, sub, e->options);
+    } else if (e->type != SESSION_SAVE_WINDOW && e->slot < SESSION_SLOTS) {
         save_slot(run, sub, e);
     }
-    if (sub != NULL) session_claim(run->table, sub);
+    session_claim(run->table, sub);
 }
 
 /* ---- lending ---- */
 
 /* Finds the first connected members, and returns their number. */
-static uint32_t choose_members(const struct session_share *share,
+static uint32_t choose_members(const struct session_share *share, bool with_busy,
                                struct session_sub *out[SESSION_SLOTS + 1])
 {
     uint32_t count = 0;
     DUN_LIST_EACH (sub, &share->members, struct session_sub, in_share) {
         if (sub->state->record->owner == NULL) break;
+        if (!with_busy && sub->member != NULL && sub->member->busy % 2 != 0) continue;
         uint32_t i = count;
         for (; i != 0 && session_member_precedes(sub, out[i - 1]); i--)
             out[i] = out[i - 1];
@@ -127,7 +154,8 @@ static void tell_holder(struct session_run *run, enum session_entry_type type,
 static void lend(struct session_run *run, struct session_share *share)
 {
     struct session_sub *members[SESSION_SLOTS + 1];
-    uint32_t count = choose_members(share, members);
+    uint32_t count = choose_members(share, false, members);
+    if (count == 0) count = choose_members(share, true, members);
     for (uint32_t i = 0; i < SESSION_SLOTS; i++) {
         struct session_slot *slot = &share->slots[i];
         struct session_sub *next = count == 0 ? NULL : members[i * count / SESSION_SLOTS];
@@ -138,10 +166,13 @@ static void lend(struct session_run *run, struct session_share *share)
             tell_holder(run, SESSION_RECALLED, slot, i);
         } else if (next != NULL) {
             slot->holder = next;
-            slot->lease++;
+            slot->first_lease = ++slot->lease;
             tell_holder(run, SESSION_LENT, slot, i);
         }
     }
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+        if (share->slots[i].holder != NULL && !share->slots[i].is_recalled)
+            session_pending_adopt(run, share, i);
 }
 
 void session_lend_slots(struct session_run *run)

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/name.h"
 #include "store/pattern.h"
+#include "store/sessions/rules.h"
 
 #include <sodium.h>
 
@@ -238,18 +239,17 @@ dun_err session_add_sub(struct session_table *t, struct session_record *r,
 
 void session_claim(const struct session_table *t, struct session_sub *sub)
 {
-    enum { OPTION_QOS = 3 };
     struct session_share *share = sub->share;
     struct backlog_claim *claim = share != NULL ? &share->claim : &sub->claim;
     struct dun_slice filter = session_sub_filter(sub);
-    bool is_owed = (sub->options & OPTION_QOS) != 0;
-    uint64_t seq = share != NULL ? UINT64_MAX : sub->seq;
+    bool is_owed = session_sub_is_owed(sub);
+    uint64_t seq = share != NULL ? session_share_lowest_seq(share) : sub->seq;
     if (share != NULL) {
         share->claimants = share->claimants - sub->is_claimant + is_owed;
         sub->is_claimant = is_owed;
         is_owed = share->claimants != 0;
-        for (uint32_t i = 0; i < SESSION_SLOTS; i++)
-            if (share->slots[i].seq < seq) seq = share->slots[i].seq;
+        const struct dun_min_node *oldest = dun_min_heap_at(&share->pending, 0);
+        if (rules_claim_covers_pending(oldest != NULL) && oldest->key <= seq) seq = oldest->key - 1;
         (void)dun_slice_take(&filter, '/'); /* the prefix, and then the share's name */
         (void)dun_slice_take(&filter, '/');
     }
@@ -283,6 +283,13 @@ void session_table_destroy(struct session_table *t)
     dun_map_deinit(&t->by_conn);
     dun_map_deinit(&t->owners);
     dun_free(t);
+}
+
+void session_table_mark_ghosts(struct session_table *t)
+{
+    if (t == NULL) return;
+    DUN_MAP_EACH (o, &t->owners, struct session_owner, node)
+        o->is_ghost = true;
 }
 
 void session_table_check(const struct session_table *t, uint64_t value_bytes)

@@ -19,6 +19,7 @@ struct session_owner {
     uint64_t worker, boot;
     uint64_t alive_ms; /* local: when this peer, as the primary, last took it for alive */
     bool retired;
+    bool is_ghost; /* local: it has had a connection before the tree's epoch began; see clean.h */
     char peer[DUN_NAME_MAX + 1];
 };
 
@@ -52,7 +53,8 @@ struct session_table {
 };
 
 struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_KEY_BYTES]);
-void session_table_destroy(struct session_table *t); /* NULL is fine */
+void session_table_destroy(struct session_table *t);     /* NULL is fine */
+void session_table_mark_ghosts(struct session_table *t); /* a new epoch begins; NULL is fine */
 /* @value_bytes: what its users hold in values. */
 void session_table_check(const struct session_table *t, uint64_t value_bytes);
 
@@ -111,8 +113,11 @@ struct session_sink {
 };
 
 void session_table_write(const struct session_table *t,
-                         const struct session_sink *to);          /* NULL is fine */
-bool session_read(struct mp_reader *in, struct session_table *t); /* false: it is malformed */
-uint64_t session_table_digest(const struct session_table *t);     /* 0 for NULL, or an empty one */
+                         const struct session_sink *to); /* NULL is fine */
+/* These records follow the others. They need format level 3, and are not in the digest. NULL is fine. */
+void session_table_write_ghosts(const struct session_table *t, const struct session_sink *to);
+/* @epoch is the tree's. Returns false if the record is malformed. */
+bool session_read(struct mp_reader *in, struct session_table *t, uint64_t epoch);
+uint64_t session_table_digest(const struct session_table *t); /* 0 for NULL, or an empty one */
 
 #endif

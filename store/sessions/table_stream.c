@@ -4,13 +4,22 @@
  *   STATE   connection, epoch, sent to, left, expiry, will delay, [unreleased identifier, ...]
  *   SUB     a SUBSCRIBE entry (command.h), as bytes
  *   SHARE   a member's connection and id, and [seq, sent to, lease, recalled, holder's connection or 0,
- *           its id, ...] */
-#include "store/sessions/table.h"
+ *           its id, ...]
+ * The rest exist only from format level 3. All but GHOST begin with a subscription's connection and id.
+ *   WINDOW  sent to, deliveries
+ *   BUSY    the counter, unless it is 0
+ *   LEASE   slot, the first lease of this holder, unless that is the present one
+ *   PENDING offset, packet identifier, stamp
+ *   ORPHAN  offset, packet identifier; the subscription is any member
+ *   GHOST   a connection of the owner */
+#include "store/sessions/window.h"
 
-enum kind { RECORD, STATE, SUB, SHARE, KINDS };
+enum kind { RECORD, STATE, SUB, SHARE, WINDOW, BUSY, LEASE, PENDING, ORPHAN, GHOST, KINDS };
 enum { SLOT_ELEMENTS = 6, ELEMENTS_MAX = 11 };
 
-static const uint32_t elements[KINDS] = {[RECORD] = 11, [STATE] = 8, [SUB] = 2, [SHARE] = 4};
+static const uint32_t elements[KINDS] = {
+    [RECORD] = 11, [STATE] = 8, [SUB] = 2,     [SHARE] = 4,  [WINDOW] = 5,
+    [BUSY] = 4,    [LEASE] = 5, [PENDING] = 6, [ORPHAN] = 5, [GHOST] = 2};
 
 /* ---- writing ---- */
 
@@ -20,6 +29,43 @@ static struct dun_buf *begin(const struct session_sink *to, enum kind kind)
     mp_write_array(b, elements[kind]);
     mp_write_uint(b, kind);
     return b;
+}
+
+static void write_member(struct dun_buf *b, const struct session_sub *sub)
+{
+    mp_write_uint(b, sub != NULL ? sub->state->record->by_conn.hash : 0);
+    mp_write_uint(b, sub != NULL ? sub->id : 0);
+}
+
+/* Begins a record about @sub, up to its first number. */
+static struct dun_buf *begin_for_sub(const struct session_sink *to, enum kind kind,
+                                     const struct session_sub *sub, uint64_t number)
+{
+    struct dun_buf *b = begin(to, kind);
+    write_member(b, sub);
+    mp_write_uint(b, number);
+    return b;
+}
+
+static void write_pending(const struct session_sink *to, enum kind kind,
+                          const struct session_sub *sub, const struct dun_list *list)
+{
+    DUN_LIST_EACH (p, list, const struct session_pending, link) {
+        struct dun_buf *b = begin_for_sub(to, kind, sub, p->offset.key);
+        mp_write_uint(b, p->packet_id);
+        if (kind == PENDING) mp_write_uint(b, p->stamp);
+    }
+}
+
+static void write_deliveries(const struct session_sink *to, const struct session_sub *sub)
+{
+    if (session_sub_has_window(sub))
+        mp_write_bytes(begin_for_sub(to, WINDOW, sub, sub->window->sent_to),
+                       session_window_entry(sub).window);
+    if (sub->share == NULL || sub->member == NULL) return;
+    if (sub->member->busy != 0) (void)begin_for_sub(to, BUSY, sub, sub->member->busy);
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++)
+        write_pending(to, PENDING, sub, &sub->member->pending[i]);
 }
 
 static void write_record(struct dun_buf *b, const struct session_record *r)
@@ -56,18 +102,14 @@ static void write_state(const struct session_sink *to, const struct session_stat
         e.conn = s->record->by_conn.hash;
         session_entry_write(&entry, &e);
         mp_write_bytes(begin(to, SUB), dun_buf_view(&entry));
+        write_deliveries(to, s->subs[i]);
     }
     dun_buf_deinit(&entry);
 }
 
-static void write_member(struct dun_buf *b, const struct session_sub *sub)
+static void write_share(const struct session_sink *to, const struct session_share *share)
 {
-    mp_write_uint(b, sub != NULL ? sub->state->record->by_conn.hash : 0);
-    mp_write_uint(b, sub != NULL ? sub->id : 0);
-}
-
-static void write_share(struct dun_buf *b, const struct session_share *share)
-{
+    struct dun_buf *b = begin(to, SHARE);
     const struct session_sub *first = NULL; /* the order of the list differs between peers */
     DUN_LIST_EACH (sub, &share->members, const struct session_sub, in_share)
         if (first == NULL || session_member_precedes(sub, first)) first = sub;
@@ -80,6 +122,12 @@ static void write_share(struct dun_buf *b, const struct session_share *share)
         mp_write_bool(b, s->is_recalled);
         write_member(b, s->holder);
     }
+    for (uint32_t i = 0; i < SESSION_SLOTS; i++) {
+        const struct session_slot *s = &share->slots[i];
+        if (s->holder != NULL && s->first_lease != s->lease)
+            mp_write_uint(begin_for_sub(to, LEASE, s->holder, i), s->first_lease);
+        write_pending(to, ORPHAN, first, &s->orphans);
+    }
 }
 
 void session_table_write(const struct session_table *t, const struct session_sink *to)
@@ -90,7 +138,17 @@ void session_table_write(const struct session_table *t, const struct session_sin
         if (r->state != NULL) write_state(to, r->state);
     }
     DUN_MAP_EACH (share, &t->states.shares, const struct session_share, node)
-        write_share(begin(to, SHARE), share);
+        write_share(to, share);
+}
+
+void session_table_write_ghosts(const struct session_table *t, const struct session_sink *to)
+{
+    if (t == NULL) return;
+    DUN_MAP_EACH (o, &t->owners, const struct session_owner, node) {
+        const struct session_record *any =
+            DUN_CONTAINER(o->records.head.next, struct session_record, in_owner);
+        if (o->is_ghost) mp_write_uint(begin(to, GHOST), any->by_conn.hash);
+    }
 }
 
 struct digest {
@@ -145,7 +203,7 @@ static bool read_record(struct mp_reader *in, struct session_table *t)
     return true;
 }
 
-static bool read_state(struct mp_reader *in, struct session_table *t)
+static bool read_state(struct mp_reader *in, struct session_table *t, uint64_t epoch)
 {
     struct session_record *r = session_of_conn(t, mp_read_uint(in));
     if (r == NULL) return false;
@@ -158,6 +216,8 @@ static bool read_state(struct mp_reader *in, struct session_table *t)
     for (uint32_t n = mp_read_array(in, UINT16_MAX); n != 0 && mp_ok(in); n--)
         session_state_set_unreleased(&t->states, s, (uint16_t)mp_read_uint(in), true);
     if (r->owner == NULL) session_schedule(t, r);
+    /* Below format level 3, a stream has no other sign of a ghost. */
+    if (r->owner != NULL && s->epoch != epoch) r->owner->is_ghost = true;
     session_count_exempt(t, r);
     return mp_ok(in);
 }
@@ -174,12 +234,26 @@ static bool read_sub(struct mp_reader *in, struct session_table *t)
     return true;
 }
 
+static struct session_sub *find_sub(const struct session_table *t, uint64_t conn, uint64_t id)
+{
+    const struct session_record *r = session_of_conn(t, conn);
+    return r != NULL && r->state != NULL ? session_sub_find(r->state, id) : NULL;
+}
+
+static bool read_window(struct mp_reader *in, struct session_table *t)
+{
+    uint64_t conn = mp_read_uint(in), id = mp_read_uint(in);
+    struct session_sub *sub = find_sub(t, conn, id);
+    struct session_entry e = {.sent_to = mp_read_uint(in)};
+    e.window = mp_read_bytes(in, DUN_PAYLOAD_MAX);
+    return mp_ok(in) && sub != NULL && session_window_load(&t->states, sub, &e);
+}
+
 /* Returns NULL for the connection 0, and fails @in if there is no such member. */
 static struct session_sub *read_member(struct mp_reader *in, const struct session_table *t)
 {
     uint64_t conn = mp_read_uint(in), id = mp_read_uint(in);
-    const struct session_record *r = session_of_conn(t, conn);
-    struct session_sub *sub = r != NULL && r->state != NULL ? session_sub_find(r->state, id) : NULL;
+    struct session_sub *sub = find_sub(t, conn, id);
     if (sub != NULL && sub->share != NULL) return sub;
     in->failed |= conn != 0;
     return NULL;
@@ -194,7 +268,7 @@ static bool read_share(struct mp_reader *in, const struct session_table *t)
     for (struct session_slot *s = share->slots; s < share->slots + SESSION_SLOTS; s++) {
         s->seq = mp_read_uint(in);
         s->sent_to = mp_read_uint(in);
-        s->lease = mp_read_uint(in);
+        s->first_lease = s->lease = mp_read_uint(in);
         bool is_recalled = mp_read_bool(in);
         struct session_sub *holder = read_member(in, t);
         if (holder != NULL && (holder->share != share || holder->state->record->owner == NULL))
@@ -206,12 +280,46 @@ static bool read_share(struct mp_reader *in, const struct session_table *t)
     return mp_ok(in);
 }
 
-bool session_read(struct mp_reader *in, struct session_table *t)
+/* Reads a BUSY, LEASE, PENDING or ORPHAN. */
+static bool read_member_record(struct mp_reader *in, struct session_table *t, uint64_t kind)
+{
+    struct session_sub *sub = read_member(in, t);
+    uint64_t number = mp_read_uint(in);
+    if (sub == NULL || (kind != ORPHAN && sub->state->record->owner == NULL)) return false;
+    if (kind == BUSY) {
+        session_member_of(sub)->busy = number;
+    } else if (kind == LEASE) {
+        if (number >= SESSION_SLOTS || sub->share->slots[number].holder != sub) return false;
+        sub->share->slots[number].first_lease = mp_read_uint(in);
+    } else {
+        uint64_t packet_id = mp_read_uint(in), stamp = kind == PENDING ? mp_read_uint(in) : 0;
+        if (number == 0 || packet_id > UINT16_MAX) return false;
+        session_pending_add(
+            &t->states, sub,
+            (struct session_delivery){.offset = number, .packet_id = (uint16_t)packet_id}, stamp,
+            kind == ORPHAN);
+        session_claim(t, sub);
+    }
+    return mp_ok(in);
+}
+
+static bool read_ghost(struct mp_reader *in, const struct session_table *t)
+{
+    const struct session_record *r = session_of_conn(t, mp_read_uint(in));
+    if (r == NULL || r->owner == NULL) return false;
+    r->owner->is_ghost = true;
+    return true;
+}
+
+bool session_read(struct mp_reader *in, struct session_table *t, uint64_t epoch)
 {
     uint32_t count = mp_read_array(in, ELEMENTS_MAX);
     uint64_t kind = mp_read_uint(in);
     if (!mp_ok(in) || kind >= KINDS || count != elements[kind]) return false;
     if (kind == RECORD) return read_record(in, t);
-    if (kind == STATE) return read_state(in, t);
-    return kind == SUB ? read_sub(in, t) : read_share(in, t);
+    if (kind == STATE) return read_state(in, t, epoch);
+    if (kind == SUB) return read_sub(in, t);
+    if (kind == SHARE) return read_share(in, t);
+    if (kind == WINDOW) return read_window(in, t);
+    return kind == GHOST ? read_ghost(in, t) : read_member_record(in, t, kind);
 }

@@ -53,7 +53,8 @@ static void note_command(struct model *m, const struct session_entry *e)
     for (uint64_t id = 0; id < SHARES; id++)
         if (e->type == SESSION_CLEAR || (e->type == SESSION_UNSUBSCRIBE && e->id == id))
             free_slots(m, e->conn, id);
-    if (e->type != SESSION_SAVE_SLOT || e->id >= SHARES || e->slot >= SESSION_SLOTS) return;
+    bool saves_slot = e->type == SESSION_SAVE_SLOT || e->type == SESSION_SAVE_OFFERED;
+    if (!saves_slot || e->id >= SHARES || e->slot >= SESSION_SLOTS) return;
     struct lease *l = &m->leases[c->user][e->id][e->slot];
     if ((e->flags & SESSION_RETURNS) == 0 || l->holder != e->conn || l->number != e->lease) return;
     l->holder = 0;
