@@ -4,7 +4,9 @@
  * (2) A delivery stays with its member until that one gives it up, unsubscribes or loses its connection. It
  *     then is an orphan, until the holder of its slot adopts it.
  * (3) Its stamp is the slot's lease when its member got it. An entry with an earlier lease was written
- *     before the member knew of it, and so says nothing about it. */
+ *     before the member knew of it, and so says nothing about it.
+ * (4) A delivery that an entry does not list counts as acknowledged. A later entry may overtake the return of
+ *     a slot, so a member must go on listing what it has given up, until it gets that slot again. */
 #ifndef DUN_STORE_SESSIONS_PENDING_H
 #define DUN_STORE_SESSIONS_PENDING_H
 

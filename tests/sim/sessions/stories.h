@@ -9,4 +9,7 @@ bool sim_owed_survives(bool trace);
 bool sim_owed_in_full_store(bool trace);
 bool sim_mqtt_sessions(bool trace);
 
+struct world;
+void sim_tell_deliveries(struct world *w); /* a part of mqtt_sessions */
+
 #endif

@@ -8,6 +8,7 @@
 #include "store/internal_channels.h"
 #include "store/sessions/clean.h"
 #include "store/sessions/command.h"
+#include "store/sessions/list.h"
 #include "store/state_memory.h"
 
 #define SX_ROOT "@t:"
@@ -22,7 +23,8 @@ struct sx {
     uint64_t now_ms, boot;
     bool state_full;
     struct store_state_limit limit;
-    struct dun_buf will; /* the last one of sx_will() */
+    struct dun_buf will;   /* the last one of sx_will() */
+    struct dun_buf window; /* the last one of sx_window() */
     /* The last operation has had this result, and has published these. A will's data is a number. */
     struct store_result result;
     struct session_entry notices[SX_NOTICES_MAX];
@@ -81,6 +83,7 @@ static inline int sx_teardown(void **state)
     store_destroy(x->store);
     store_destroy(x->twin);
     dun_buf_deinit(&x->will);
+    dun_buf_deinit(&x->window);
     dun_free(x);
     return 0;
 }
@@ -214,6 +217,42 @@ static inline dun_err sx_subscribe(struct sx *x, uint64_t conn, uint64_t number,
     return sx_send(
         x, conn, number,
         SX_ENTRY(SUBSCRIBE, .id = id, .seq = sx_head(x), .filter = dun_slice_str(filter)));
+}
+
+/* Makes the next operations those of format level 3. */
+static inline void sx_set_room(struct sx *x, bool has_room)
+{
+    x->limit =
+        (struct store_state_limit){.bytes_max = has_room ? STORE_STATE_MAX : 1, .is_hard = true};
+}
+
+/* Returns the deliveries of @count messages, @step offsets apart. */
+static inline struct dun_slice sx_window(struct sx *x, uint64_t first, uint32_t count,
+                                         uint64_t step)
+{
+    x->window.len = 0;
+    for (uint32_t i = 0; i < count; i++)
+        session_delivery_write(
+            &x->window, (struct session_delivery){first + i * step, (uint16_t)(i + 1), false});
+    return dun_buf_view(&x->window);
+}
+
+static inline bool sx_take_view(void *out, const struct session_view *v)
+{
+    *(uint64_t *)out = v->owed;
+    return true;
+}
+
+/* Returns the messages that wait for @client, as an operator sees them. */
+static inline uint64_t sx_owed(const struct sx *x, const char *client)
+{
+    uint64_t owed = UINT64_MAX;
+    const struct session_list list = {.root = dun_slice_str(SX_ROOT),
+                                      .user = dun_slice_str("user"),
+                                      .client = dun_slice_str(client),
+                                      .by_user = true};
+    (void)session_list_read(x->store, 0, &list, sx_take_view, &owed);
+    return owed;
 }
 
 /* Asserts that the last operation has published just the will of @conn, or with 0 none. */

@@ -336,6 +336,50 @@ static void a_repeated_request_is_applied_once(void **state)
     assert_int_equal(sx_apply(x, &op), DUN_E_FULL);
 }
 
+/* Returns the seq of the result. */
+static uint64_t try_attach(struct sx *x, uint64_t conn, uint64_t expiry_s, uint64_t flags,
+                           uint64_t replaces)
+{
+    struct session_entry e = sx_hello(x, conn, "a", expiry_s);
+    e.type = replaces != 0 ? SESSION_REPLACE : SESSION_ATTACH;
+    e.flags = flags;
+    e.conn = replaces;
+    (void)sx_attach_as(x, conn, e);
+    return x->result.seq;
+}
+
+static void a_late_connect_harms_no_session_from_level_3(void **state)
+{
+    struct sx *x = *state;
+    const uint64_t first = 1ULL << 63, second = first + 1, third = first + 2;
+    assert_int_equal(try_attach(x, first, 60, 0, third), SESSION_DONE);
+    assert_int_equal(try_attach(x, second, 60, SESSION_IF_FREE, 0), SESSION_IN_USE);
+    sx_set_room(x, true);
+    assert_int_equal(try_attach(x, second, 60, SESSION_IF_FREE, 0), first);
+    assert_int_equal(try_attach(x, second, 60, 0, first), SESSION_FOUND);
+    sx_do(x, SX_ENTRY(DETACH, .conn = second));
+    uint64_t digest = store_digest(x->store, 0);
+    assert_int_equal(try_attach(x, third, 60, SESSION_IF_FREE | SESSION_CLEAN, 0), second);
+    assert_int_equal(try_attach(x, third, 0, SESSION_IF_FREE, 0), second);
+    assert_int_equal(try_attach(x, third, 60, SESSION_CLEAN, first), second);
+    assert_int_equal(store_digest(x->store, 0), digest);
+    assert_int_equal(try_attach(x, third, 60, SESSION_IF_FREE, 0), SESSION_FOUND);
+}
+
+static void a_new_epoch_voids_identifiers_from_level_3(void **state)
+{
+    struct sx *x = *state;
+    (void)sx_attach(x, 1, "a", 60);
+    assert_int_equal(sx_publish(x, 1, 1, 7), DUN_OK);
+    for (uint64_t conn = 2; conn <= 4; conn++) {
+        if (conn != 3)
+            assert_int_equal(sx_apply(x, &(struct store_op){.type = STORE_OP_EPOCH}), DUN_OK);
+        assert_true(sx_attach(x, conn, "a", 60));
+        assert_int_equal(sx_count(x, SESSION_UNRELEASED), conn != 4);
+        sx_set_room(x, true);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +399,8 @@ int main(void)
         SX_TEST(a_removal_ends_the_session_and_its_connection),
         SX_TEST(a_malformed_attach_takes_nothing_over),
         SX_TEST(a_repeated_request_is_applied_once),
+        SX_TEST(a_late_connect_harms_no_session_from_level_3),
+        SX_TEST(a_new_epoch_voids_identifiers_from_level_3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

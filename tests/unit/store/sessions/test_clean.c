@@ -105,6 +105,29 @@ static void each_delay_and_expiry_is_found_in_its_second(void **state)
     assert_int_equal(sx_sessions(x), 0);
 }
 
+/* A stream shows a ghost by the epoch of its state, or from format level 3 by a record. */
+static void a_copy_ends_the_connections_of_an_earlier_epoch(void **state)
+{
+    struct sx *x = *state;
+    for (uint64_t conn = 1; conn <= 2; conn++) {
+        struct store *original = x->store;
+        struct session_entry newer = sx_hello(x, 9, "newer", 60);
+        store_allow_owed_records(original, conn == 2);
+        attach_numbered(x, conn, conn == 1 ? 60 : 0, 0, 0);
+        assert_int_equal(sx_apply(x, &(struct store_op){.type = STORE_OP_EPOCH}), DUN_OK);
+        newer.worker++;
+        newer.will.len = 0;
+        (void)sx_attach_as(x, 9, newer);
+        sx_copy(x);
+        x->store = x->twin;
+        x->twin = original;
+        assert_true(sx_clean(x, NOBODY, NULL));
+        sx_expect_will(x, conn);
+        assert_false(sx_clean(x, NOBODY, NULL));
+        sx_do(x, SX_ENTRY(REMOVE, .user = newer.user, .client = newer.client));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -113,6 +136,7 @@ int main(void)
         SX_TEST(a_retired_worker_is_cleaned_in_parts_without_grace),
         SX_TEST(large_wills_make_smaller_parts),
         SX_TEST(each_delay_and_expiry_is_found_in_its_second),
+        SX_TEST(a_copy_ends_the_connections_of_an_earlier_epoch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
