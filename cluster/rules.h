@@ -65,6 +65,11 @@
     X(SCAN_BACKLOG, scan_backlog, "one step works through a cursor's whole backlog")               \
     X(MISSED_UNTOLD, missed_untold, "an edge misses messages without a seq in silence")            \
     X(BARRIER_OVERTAKES, barrier_overtakes, "a barrier's result overtakes its group's messages")   \
+    X(WATERMARK_IGNORES_BUSY, watermark_ignores_busy, "the watermark ignores a busy cursor")       \
+    X(WATERMARK_AWAITS_ALL, watermark_awaits_all, "a flooded channel holds the watermark back")    \
+    X(LOW_WATERMARK_ENDS_LAGS, low_watermark_ends_lags,                                            \
+      "a new voter's lower watermark clears lags")                                                 \
+    X(LATE_CHANNEL_COVERED, late_channel_covered, "a channel that begins too low does not lag")    \
     X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")                  \
     X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")           \
     X(COUNT_BY_NAME, count_by_name, "a peer with a member's name is that member")                  \
@@ -524,6 +529,31 @@ static inline bool rules_edge_counts_any_packet(void)
 static inline bool rules_edge_bounds_work(void)
 {
     return !DUN_MUTATE(MUTATION_SCAN_BACKLOG);
+}
+
+/* A watermark stays below the next message of every busy cursor that is not excluded. */
+static inline bool rules_watermark_waits(bool some_are_busy)
+{
+    return some_are_busy && !DUN_MUTATE(MUTATION_WATERMARK_IGNORES_BUSY);
+}
+
+/* A cursor that is @late is excluded from the watermark, so that only its own subscribers wait. */
+static inline bool rules_watermark_excludes(bool late)
+{
+    return late && !DUN_MUTATE(MUTATION_WATERMARK_AWAITS_ALL);
+}
+
+/* A channel that has caught up with a voter still lags, until that voter has @reached the edge's
+ * watermark. */
+static inline bool rules_watermark_ends_lags(bool reached)
+{
+    return reached || DUN_MUTATE(MUTATION_LOW_WATERMARK_ENDS_LAGS);
+}
+
+/* A channel lags from its start if it begins below the watermark, at a voter that may be behind. */
+static inline bool rules_late_channel_lags(bool may_be_behind)
+{
+    return may_be_behind && !DUN_MUTATE(MUTATION_LATE_CHANNEL_COVERED);
 }
 
 /* A change of voters applies only to the list from which it was computed. */

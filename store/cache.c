@@ -207,16 +207,44 @@ void store_cache_begin(struct store *s, struct store_cached *c, const struct sto
     leave(s, c->group);
 }
 
+void store_cache_set_watermark(struct store *s, uint32_t group, uint64_t seq)
+{
+    enter(s, group);
+    s->cache->watermarks[group] = seq;
+    leave(s, group);
+}
+
+void store_cache_set_lags(struct store *s, struct store_cached *c, bool lags)
+{
+    enter(s, c->group);
+    c->lags = lags;
+    leave(s, c->group);
+}
+
+static struct store_msg *create_notice(struct dun_slice channel, enum store_msg_kind kind,
+                                       uint64_t epoch)
+{
+    struct dun_buf b = {0};
+    store_msg_begin(&b, channel, 0);
+    struct store_msg *m = store_msg_take(&b);
+    m->kind = kind;
+    m->epoch = epoch;
+    return m;
+}
+
+struct store_msg *store_watermark_notice(struct dun_slice root, uint64_t epoch, uint64_t seq)
+{
+    struct store_msg *m = create_notice(root, STORE_MSG_WATERMARK, epoch);
+    m->passed_seq = seq;
+    return m;
+}
+
 struct store_msg *store_cache_notice(const struct store *s, struct dun_slice channel,
                                      enum store_msg_kind kind)
 {
     const struct store_cached *c = store_cache_find(s, channel);
-    struct dun_buf b = {0};
     DUN_ASSERT(c != NULL && kind != STORE_MSG_PUBLISHED);
-    store_msg_begin(&b, channel, 0);
-    struct store_msg *m = store_msg_take(&b);
-    m->kind = kind;
-    m->epoch = c->log->epoch;
+    struct store_msg *m = create_notice(channel, kind, c->log->epoch);
     m->prev_seq = c->log->seq;
     return m;
 }
@@ -382,6 +410,7 @@ struct store_position store_position(const struct store *s, uint32_t group,
                                    .guess_from = f->guess_from,
                                    .end_seq = f->end_seq,
                                    .cached = true,
+                                   .lags = c->lags,
                                    .partial = rules_cache_is_partial(floor > c->gone)};
 }
 

@@ -31,6 +31,7 @@ struct store_cached {
     struct store_feed_facts *feed; /* NULL: there are none */
     uint32_t group;
     bool had_message; /* in this epoch, so its log is no guess */
+    bool lags;        /* as in store_position */
     void *user;
 };
 
@@ -64,6 +65,10 @@ void store_cache_extend(struct store *s, struct store_cached *c, struct store_ms
 /* Reader. A tree's watermark is the offset up to which this peer has every message of it. At an edge, that
  * holds only for the open channels that do not lag, and it is 0 while the voter sends none. */
 uint64_t store_watermark(const struct store *s, uint32_t group);
+void store_cache_set_watermark(struct store *s, uint32_t group, uint64_t seq);
+void store_cache_set_lags(struct store *s, struct store_cached *c, bool lags);
+/* Returns the STORE_MSG_WATERMARK of the tree with this @root. It has one reference. */
+struct store_msg *store_watermark_notice(struct dun_slice root, uint64_t epoch, uint64_t seq);
 /* Returns a notice at the present position of @channel, which is open. It has one reference. */
 struct store_msg *store_cache_notice(const struct store *s, struct dun_slice channel,
                                      enum store_msg_kind kind);

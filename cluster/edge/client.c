@@ -70,6 +70,7 @@ static dun_err take_state(struct edge_client *c, const struct edge_frame *f)
                                .spare = (uint8_t)f->spare - DUN_VOTERS_MAX};
     if (!edge_read_names(f->info, &state.names)) return DUN_E_MALFORMED;
     if (f->data.len != 0) memcpy(state.lagging, f->data.data, f->data.len);
+    if ((f->flags & EDGE_FLAG_WATERMARKS) == 0) edge_watermark_end(c);
     c->state = state;
     c->state_ms = c->host->now_ms;
     memset(c->clock_behind_ms, 0, c->host->group_count * sizeof *c->clock_behind_ms);
@@ -117,6 +118,8 @@ static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
         if (f->id == EDGE_LANE_PAGES) c->paged_ms = c->host->now_ms;
         return DUN_OK;
     case EDGE_F_LOAD: take_load(c, f); return DUN_OK;
+    case EDGE_F_WATERMARK: return edge_watermark_take(c, f);
+    case EDGE_F_LAG:
     case EDGE_F_MISSED:
     case EDGE_F_POSITION:
     case EDGE_F_GONE:

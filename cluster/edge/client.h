@@ -13,7 +13,9 @@
  *     is sent.
  * (8) A page that is being received belongs to a read that was sent, and is unbroken.
  * (9) Each counter equals what it counts, and is within its limit.
- * edge_client_check() asserts (4) to (9).
+ * (10) The cache shows the last watermark. A channel lags exactly while the voter excludes it, or
+ *      it waits for a watermark that covers it.
+ * edge_client_check() asserts (4) to (10).
  * A node that holds the groups can be its own voter. That is how it changes roles without a hole. */
 #ifndef DUN_CLUSTER_EDGE_CLIENT_H
 #define DUN_CLUSTER_EDGE_CLIENT_H

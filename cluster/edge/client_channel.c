@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cluster/rules.h"
+#include "store/internal_channels.h"
 #include "store/pattern.h"
 
 enum {
@@ -42,7 +43,8 @@ static bool is_named(const struct edge_client *c, const struct edge_channel *ch)
 /* All clients may depend on one of the peers' own channels, so those go first after a move. */
 static struct dun_list *opened_list(struct edge_client *c, const struct edge_channel *ch)
 {
-    return store_channel_name(ch->cached->log).data[0] == '~' ? &c->opened_own : &c->opened;
+    struct dun_slice name = store_channel_name(ch->cached->log);
+    return name.data[0] == '~' || store_is_session_channel(name) ? &c->opened_own : &c->opened;
 }
 
 /* After a move, @ch is then among the first to be named. */
@@ -88,6 +90,7 @@ static void destroy(struct edge_client *c, struct edge_channel *ch)
     dun_map_remove(&c->channels, &ch->node);
     dun_list_remove(&ch->link);
     dun_list_remove(&ch->idle);
+    dun_list_remove(&ch->lag);
     store_cache_close(c->host->store, ch->cached);
     dun_free(ch->waiters.at);
     dun_free(ch);
@@ -161,6 +164,7 @@ void edge_client_close_all(struct edge_client *c)
     DUN_LIST_EACH (ch, &c->opened, struct edge_channel, link)
         answer_waiters(c, ch);
     edge_channels_destroy(c);
+    edge_watermark_end(c);
 }
 
 void edge_channels_destroy(struct edge_client *c)
@@ -277,6 +281,7 @@ static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
                                 .guess_epoch = f->era,
                                 .guess_from = f->after,
                                 .end_seq = unread ? f->op : 0};
+    edge_watermark_before_position(c, ch, f);
     note_passed(c, ch, f);
     store_cache_begin(c->host->store, ch->cached, &at);
     store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
@@ -317,6 +322,10 @@ dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f)
     if (f->type == EDGE_F_MISSED) {
         if (f->op > ch->op) ch->op = f->op; /* so that the next voter does not report it again */
         c->host->ops->missed(c->host, ch->cached->group, name_of(ch));
+        return DUN_OK;
+    }
+    if (f->type == EDGE_F_LAG) {
+        edge_watermark_take_lag(c, ch, f);
         return DUN_OK;
     }
     if (f->type == EDGE_F_MESSAGE) return take_message(c, ch, f);

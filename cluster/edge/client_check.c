@@ -4,7 +4,7 @@
 #include "base/assert.h"
 
 struct channel_sums {
-    uint64_t count, bytes, unloaded, unused;
+    uint64_t count, bytes, unloaded, unused, lagging;
 };
 
 struct read_sums {
@@ -27,7 +27,7 @@ static void check_session(const struct edge_client *c)
     }
 }
 
-/* (5), (6) */
+/* (5), (6), (10) */
 static void check_channel(const struct edge_client *c, const struct edge_channel *ch, bool named,
                           struct channel_sums *sums)
 {
@@ -39,10 +39,30 @@ static void check_channel(const struct edge_client *c, const struct edge_channel
     DUN_ASSERT(!loaded || ch->waiters.count == 0);
     DUN_ASSERT(ch->waiters.count <= ch->users);
     DUN_ASSERT(dun_list_linked(&ch->idle) == (ch->users == 0));
+    DUN_ASSERT(dun_list_linked(&ch->lag) == ch->cached->lags);
+    sums->lagging += ch->cached->lags;
     sums->count++;
     sums->bytes += EDGE_CURSOR_BYTES + name.len;
     sums->unloaded += !loaded;
     sums->unused += ch->users == 0;
+}
+
+/* (10) */
+static void check_watermark(const struct edge_client *c, uint64_t lagging)
+{
+    const struct edge_watermark *w = &c->watermark;
+    const struct store *store = c->host->store;
+    uint64_t listed = 0;
+    DUN_LIST_EACH (ch, &w->excluded, const struct edge_channel, lag) {
+        DUN_ASSERT(c->connected && ch->session == c->session);
+        listed++;
+    }
+    DUN_LIST_EACH (ch, &w->recovering, const struct edge_channel, lag)
+        listed++;
+    DUN_ASSERT(listed == lagging);
+    for (uint32_t g = 0; g < c->host->group_count; g++)
+        DUN_ASSERT(!store_shows_cache(store, g) ||
+                   store_watermark(store, g) == (g == w->group ? w->seq : 0));
 }
 
 /* (6), (9) */
@@ -63,6 +83,7 @@ static void check_channels(const struct edge_client *c)
         idle_ms = ch->idle_ms;
         idle_count++;
     }
+    check_watermark(c, sums.lagging);
     DUN_ASSERT(idle_count == sums.unused);
     DUN_ASSERT(c->channels.count == sums.count);
     DUN_ASSERT(c->unloaded == sums.unloaded);

@@ -18,6 +18,7 @@ struct edge_channel {
     struct dun_map_node node;  /* its hash is the cursor's id */
     struct dun_list_node link; /* in `opened`, `wanted` or `unopened` */
     struct dun_list_node idle; /* while it has no user */
+    struct dun_list_node lag;  /* while it lags: in `excluded` or `recovering` */
     struct store_cached *cached;
     uint64_t op;      /* see edge_frame */
     uint64_t session; /* the last that was told of it */
@@ -47,6 +48,17 @@ struct edge_question {
     uint64_t page_bytes;
     uint8_t name_len;
     char name[]; /* followed by range.after_name */
+};
+
+/* The watermark of the one group that has any; see client_watermark.c. */
+struct edge_watermark {
+    uint64_t epoch, seq; /* seq 0: there is none */
+    uint64_t session;    /* the last one whose voter has reached it */
+    /* The channels that lag: those that the voter excludes, and those that its next watermark covers. */
+    struct dun_list excluded, recovering;
+    uint32_t group;
+    uint8_t root_len;
+    char root[DUN_CHANNEL_MAX];
 };
 
 struct edge_client {
@@ -93,6 +105,7 @@ struct edge_client {
     struct dun_log_throttle warned, warned_lag;
 
     struct edge_progress passed[DUN_GROUPS_MAX]; /* see EDGE_ALL_CURSORS */
+    struct edge_watermark watermark;
     struct dun_map channels;
     /* The channels that this session has named, with the last used first; those that a client
      * waits for; and those of earlier sessions, which keep their order. */
@@ -127,12 +140,23 @@ static inline void edge_client_write(struct edge_client *c, const struct edge_fr
     edge_stream_write(&c->stream, f);
 }
 
+/* client_watermark.c */
+/* Errors: DUN_E_MALFORMED. */
+dun_err edge_watermark_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;
+void edge_watermark_take_lag(struct edge_client *c, struct edge_channel *ch,
+                             const struct edge_frame *f);
+/* Call it before the cache of @ch goes to the POSITION @f. */
+void edge_watermark_before_position(struct edge_client *c, struct edge_channel *ch,
+                                    const struct edge_frame *f);
+void edge_watermark_rewind(struct edge_client *c); /* the session has ended */
+void edge_watermark_end(struct edge_client *c);    /* no voter sends any */
+
 /* client_channel.c */
 void edge_cookies_add(struct edge_cookies *list, uint64_t cookie);
 struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id);
 struct edge_channel *edge_channel_named(const struct edge_client *c, struct dun_slice name);
 struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge_frame *f);
-/* A POSITION, GONE, MISSED or MESSAGE. Errors: DUN_E_MALFORMED. */
+/* A POSITION, GONE, MISSED, LAG or MESSAGE. Errors: DUN_E_MALFORMED. */
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;
 /* Names @ch to the voter, unless this session has done so. @ch may be NULL. */
 void edge_channel_send(struct edge_client *c, struct edge_channel *ch);

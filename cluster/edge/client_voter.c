@@ -72,6 +72,7 @@ static void end_session(struct edge_client *c)
     dun_list_splice(&c->unopened, &c->opened);
     dun_list_splice(&c->wanted, &c->opened_own);
     edge_reads_rewind(c);
+    edge_watermark_rewind(c);
 }
 
 static void begin_session(struct edge_client *c, const struct edge_peer *voter)

@@ -71,6 +71,9 @@ static const struct layout layouts[EDGE_WIRE_TYPES] = {
     [EDGE_WIRE_ROUND] = {.numbers = {F(request), F(id), F(epoch), F(after), F(last), F(count),
                                      F(bytes), F(flags)},
                          .texts = {{F(channel), DUN_CHANNEL_MAX}, {F(data), DUN_CHANNEL_MAX}}},
+    [EDGE_WIRE_WATERMARK] = {.numbers = {F(epoch), F(seq)},
+                             .texts = {{F(channel), DUN_CHANNEL_MAX}}},
+    [EDGE_WIRE_LAG] = {.numbers = {F(id), F(flags)}},
 };
 
 _Static_assert(sizeof(struct edge_frame) <= UINT8_MAX, "a layout holds each offset in a byte");
@@ -110,6 +113,8 @@ static uint64_t wire_type_of(const struct edge_frame *f)
 {
     if (f->type == EDGE_F_MESSAGE && f->channel.len != 0) return EDGE_WIRE_ALIAS;
     if (f->type == EDGE_F_ITEM && f->channel.len != 0) return EDGE_WIRE_ALIAS_ITEM;
+    if (f->type == EDGE_F_WATERMARK) return EDGE_WIRE_WATERMARK;
+    if (f->type == EDGE_F_LAG) return EDGE_WIRE_LAG;
     return f->type == EDGE_F_READ && f->data.len != 0 ? EDGE_WIRE_ROUND : f->type;
 }
 
@@ -117,6 +122,8 @@ static enum edge_frame_type frame_type_of(uint64_t wire_type)
 {
     if (wire_type == EDGE_WIRE_ALIAS) return EDGE_F_MESSAGE;
     if (wire_type == EDGE_WIRE_ALIAS_ITEM) return EDGE_F_ITEM;
+    if (wire_type == EDGE_WIRE_WATERMARK) return EDGE_F_WATERMARK;
+    if (wire_type == EDGE_WIRE_LAG) return EDGE_F_LAG;
     return wire_type == EDGE_WIRE_ROUND ? EDGE_F_READ : (enum edge_frame_type)wire_type;
 }
 

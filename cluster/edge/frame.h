@@ -83,15 +83,27 @@ enum edge_frame_type {
     EDGE_F_PART,   /* both ways: the next bytes of a large frame in the lane `id` */
     EDGE_F_MISSED, /* down: messages without a seq are lost to the cursor, up to `op` */
     EDGE_F_LOAD,   /* down: `count` channels lag, all may cost `bytes`; `time_ms`: wall clock */
+    /* The next two go down, and only to an edge that knows FORMAT_LEVEL_0_5. */
+    EDGE_F_WATERMARK, /* the tree with the root `channel` has the watermark `seq` in `epoch` */
+    EDGE_F_LAG, /* the next watermarks exclude the cursor; with EDGE_FLAG_DONE they cover it again */
     EDGE_F_TYPES
 };
 
 /* In a tree, three frames have one more text, and then another type on the wire. A MESSAGE and an ITEM of
  * a pattern have the real `channel`, and a READ of a round has log_range.after_name as its `data`. */
-enum { EDGE_WIRE_ALIAS = EDGE_F_TYPES, EDGE_WIRE_ALIAS_ITEM, EDGE_WIRE_ROUND, EDGE_WIRE_TYPES };
+enum {
+    EDGE_WIRE_ALIAS = EDGE_F_LOAD + 1,
+    EDGE_WIRE_ALIAS_ITEM,
+    EDGE_WIRE_ROUND,
+    EDGE_WIRE_WATERMARK, /* frames that were added later are numbered after those three */
+    EDGE_WIRE_LAG,
+    EDGE_WIRE_TYPES
+};
 
 enum edge_flag {
     EDGE_FLAG_NEWEST = 1,
+    /* In a STATE: the session has watermarks, or may get them once it has resumed. */
+    EDGE_FLAG_WATERMARKS = 1,
     EDGE_FLAG_CURRENT = 2,
     EDGE_FLAG_EVICTED = 4,
     EDGE_FLAG_DUPLICATE = 8,

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "cluster/format.h"
 #include "cluster/rules.h"
 #include "store/cache.h"
 
@@ -60,6 +61,7 @@ static struct edge_session *begin(struct edge_server *s, const struct edge_peer 
     e->stream.send = edge_session_send_packet;
     e->peer = *peer;
     e->self = edge_host_is_self(s->host, peer);
+    e->watermarks.known = e->self || h->features >> EDGE_LEVEL_SHIFT >= FORMAT_LEVEL_0_5;
     e->boot = boot;
     e->origin = h->origin;
     e->number = h->session;
@@ -249,6 +251,12 @@ bool edge_server_send_barriers(struct edge_server *s)
 
 /* ---- steps ---- */
 
+static void retry_waiting(struct edge_session *e)
+{
+    edge_fences_retry(e);
+    if (edge_watermarks_are_due(e)) edge_session_activate(e);
+}
+
 static void continue_resync(struct edge_server *s)
 {
     uint64_t work_max = s->host->work + EDGE_STEP_WORK;
@@ -260,7 +268,7 @@ static void continue_resync(struct edge_server *s)
         edge_topic_resync(s, t);
     }
     DUN_LIST_EACH (e, &s->sessions, struct edge_session, link)
-        edge_fences_retry(e);
+        retry_waiting(e);
 }
 
 void edge_server_flush(struct edge_server *s)
@@ -292,7 +300,7 @@ void edge_server_tick(struct edge_server *s)
     for (uint32_t n = 0; n < PLACES_MAX && !dun_list_empty(&s->unplaced); n++)
         edge_cursor_place(DUN_ITEM(dun_list_pop(&s->unplaced), struct edge_cursor, job.link));
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
-        edge_fences_retry(e);
+        retry_waiting(e);
         edge_reads_expire(e);
         edge_results_expire(e);
         if (e->self || !edge_host_waited(s->host, e->heard_ms, SILENT_MS)) continue;
@@ -514,7 +522,8 @@ bool edge_server_self_is_current(const struct edge_server *s)
     for (enum edge_lane lane = EDGE_LANE_LARGE; e != NULL && lane < EDGE_LANES; lane++)
         if (edge_lane_has_work(e, lane)) return false;
     return e != NULL && e->resumed && e->busy_count == 0 && e->stream.frames.len == 0 &&
-           !e->fences_wait && dun_list_empty(&e->results_due) && dun_list_empty(&s->resyncing);
+           !e->fences_wait && dun_list_empty(&e->results_due) && dun_list_empty(&s->resyncing) &&
+           !edge_watermarks_are_due(e);
 }
 
 uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel,

@@ -15,8 +15,9 @@
  * (7) A topic exists exactly while it has cursors or recent messages. Those are in the order of
  *     their arrival, and a cursor points only at one of its own topic.
  * (8) Each counter equals what it counts.
+ * (9) Only a busy cursor of a tree holds a watermark back, or is excluded from it, and never both.
  * edge_server_check() asserts that a parked cursor waits as (1) says, the limits of (3), and (4) to
- * (8). */
+ * (9). */
 #ifndef DUN_CLUSTER_EDGE_SERVER_H
 #define DUN_CLUSTER_EDGE_SERVER_H
 

@@ -74,6 +74,28 @@ static uint64_t check_cursors(const struct edge_session *e, struct sums *sums, u
     return listed;
 }
 
+/* (8), (9) */
+static void check_watermarks(const struct edge_session *e)
+{
+    const struct edge_watermarks *w = &e->watermarks;
+    uint32_t busy[DUN_GROUPS_MAX] = {0}, in_heap = 0, excluded = 0, session_channels = 0;
+    DUN_MAP_EACH (c, &e->cursors, const struct edge_cursor, node) {
+        bool holds_back = c->covered.place != 0, counts = edge_cursor_has_watermarks(c);
+        DUN_ASSERT(holds_back + c->excluded <= (c->busy && counts));
+        DUN_ASSERT(!holds_back || dun_min_heap_at(&w->heap, c->covered.place - 1) == &c->covered);
+        busy[c->job.group] += c->busy && c->in_tree;
+        in_heap += holds_back;
+        excluded += c->excluded;
+        session_channels += c->asks_watermarks;
+        DUN_ASSERT(!c->asks_watermarks || counts);
+    }
+    for (uint32_t g = 0; g < e->server->host->group_count; g++)
+        DUN_ASSERT(e->fences[g].busy_in_trees == busy[g]);
+    DUN_ASSERT(w->heap.count == in_heap && w->excluded == excluded);
+    DUN_ASSERT(w->session_channels == session_channels);
+    DUN_ASSERT(w->known || !w->on);
+}
+
 /* (3), (6), (8). Returns how many of the reads are in a list of jobs. */
 static uint64_t check_reads(const struct edge_session *e, struct sums *sums)
 {
@@ -121,6 +143,7 @@ static void check_jobs(const struct edge_session *e, struct sums *sums)
     for (size_t lane = 0; lane < EDGE_LANES; lane++)
         check_queue(e, &e->lanes[lane], types[lane], queued);
     check_queue(e, &e->results_due, RESULTS, queued);
+    check_watermarks(e);
     DUN_ASSERT(queued[EDGE_JOB_CURSOR] <= cursors && queued[EDGE_JOB_READ] <= reads);
     DUN_ASSERT(queued[EDGE_JOB_RESULT] == check_results(e));
     sums->outside += cursors + reads - queued[EDGE_JOB_CURSOR] - queued[EDGE_JOB_READ];

@@ -76,7 +76,8 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
     s->work_credit += EDGE_TURN_WORK; /* or busy channels would queue behind the idle ones */
     struct edge_log l = log_at(c);
     e->fed |= l.fed;
-    e->fences[t->group].has_tree |= l.source == &s->trees.log;
+    c->in_tree = l.source == &s->trees.log;
+    e->fences[t->group].has_tree |= c->in_tree;
     bool reached = c->seq <= l.pos.seq && c->op <= s->host->ops->applied(s->host, t->group);
     /* A barrier needs a majority, and says nothing of how far a feed has been read. */
     bool known = c->epoch == l.pos.epoch && (reached || l.fed);
@@ -87,6 +88,7 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
         edge_cursor_set_busy(c);
         edge_barrier_wait(&c->job);
     }
+    edge_watermarks_open(c);
     return DUN_OK;
 }
 
@@ -96,6 +98,7 @@ void edge_cursor_close(struct edge_cursor *c)
     uint64_t cost = EDGE_CURSOR_BYTES + (uint64_t)c->topic->name_len;
     DUN_ASSERT(e->cursor_bytes >= cost);
     if (c->busy) edge_cursor_reached(c, UINT64_MAX);
+    edge_watermarks_close(c);
     dun_list_remove(&c->job.link);
     dun_map_remove(&e->cursors, &c->node);
     dun_list_remove(&c->in_topic);
@@ -334,11 +337,13 @@ void edge_cursor_turn(struct edge_cursor *c, enum edge_lane lane)
                      false};
     uint64_t reached = send_backlog(&t);
     edge_cursor_note_lag(c);
+    if (c->in_tree) edge_watermarks_request(e, c->job.group);
     /* Nothing of this channel may overtake the parts, so the cursor stays first in its lane. */
     if (edge_stream_is_splitting(&e->stream, lane)) return;
     if (lane == EDGE_LANE_LARGE) e->split_cursor = 0;
     if (reached != 0 && c->tell_gone) send_gone(c);
     if (reached != 0) edge_cursor_reached(c, reached);
+    edge_watermarks_after_turn(c);
     if (c->busy) {
         bool large = t.too_large || !rules_edge_cursors_take_turns();
         edge_job_queue(&c->job, large ? EDGE_LANE_LARGE : EDGE_LANE_BUSY);

@@ -3,6 +3,7 @@
 #ifndef DUN_CLUSTER_EDGE_SERVER_INTERNAL_H
 #define DUN_CLUSTER_EDGE_SERVER_INTERNAL_H
 
+#include "base/min_heap.h"
 #include "base/rate.h"
 #include "cluster/edge/server.h"
 #include "store/pattern/tree_reader.h"
@@ -57,14 +58,19 @@ struct edge_cursor {
     uint64_t epoch, seq, op; /* what the edge has */
     uint64_t moved_seq;      /* the last move into `epoch` that the edge was told of */
     uint64_t due_ms;         /* since when its next message has waited */
-    uint32_t fence;          /* the number of the last fence that does not wait for it */
-    bool busy : 1;           /* the edge may lack something */
+    /* In the heap of struct edge_watermarks. The edge has the channel's messages up to the key. */
+    struct dun_min_node covered;
+    uint32_t fence; /* the number of the last fence that does not wait for it */
+    bool busy : 1;  /* the edge may lack something */
     bool lags : 1;
     bool parked : 1;  /* at a barrier */
     bool seeking : 1; /* the edge may also lack recent messages before `next` */
     bool compare : 1; /* the log may have more than the recent messages say */
     bool unsure : 1;  /* a feed's log was unknown, or not that of a recent message; look again */
     bool tell_gone : 1, tell_missed : 1;
+    bool in_tree : 1;
+    bool asks_watermarks : 1; /* it is one of edge_watermarks.session_channels */
+    bool excluded : 1;        /* the edge was told that the watermarks do not cover this cursor */
 };
 
 /* What a read and a result have in common. */
@@ -107,10 +113,27 @@ struct edge_fence {
     uint64_t goal;                  /* as in struct edge_reply */
     uint32_t number;
     uint32_t busy, left; /* the busy cursors; those of them that have not reached the goal */
+    uint32_t busy_in_trees;
     /* The head of the group's trees waits for the next fence, then for this one, and is then told. */
     struct edge_progress head_later, head_covered, head_passed;
     uint64_t head_seq; /* the last one that began to wait */
     bool has_tree;     /* the edge has had a cursor in one */
+};
+
+/* The watermarks of a session, for the trees of one group; see server_watermark.c. */
+struct edge_watermarks {
+    bool known; /* the edge can read their frames */
+    bool on;
+    bool repeat; /* the next one is sent even if it has not risen */
+    uint32_t group;
+    uint32_t session_channels; /* the cursors in that group for which they are on */
+    uint32_t excluded;         /* cursors */
+    struct dun_min_heap heap;  /* the busy cursors that the next watermark has to cover */
+    uint64_t epoch;            /* of the heap's keys, and of the three offsets below */
+    uint64_t idle_seq;         /* the edge has the messages of all idle cursors up to here */
+    uint64_t sent, goal;       /* the last watermark, and the one that the edge waits for */
+    uint8_t root_len;
+    char root[DUN_CHANNEL_MAX];
 };
 
 struct edge_session {
@@ -140,6 +163,8 @@ struct edge_session {
     uint64_t source_bytes; /* that its reads have asked of a feed's source */
     struct dun_map results;
     struct dun_list results_by_age, results_due;
+
+    struct edge_watermarks watermarks;
 
     bool publishes[DUN_GROUPS_MAX]; /* since the group's last VIEW */
     bool resumed, self, ended;
@@ -217,6 +242,13 @@ static inline struct edge_cursor *edge_cursor_find(const struct edge_session *e,
     return DUN_ITEM(dun_map_get(&e->cursors, id), struct edge_cursor, node);
 }
 
+/* Returns true if the watermarks of the session have to cover @c, or to exclude it. */
+static inline bool edge_cursor_has_watermarks(const struct edge_cursor *c)
+{
+    const struct edge_watermarks *w = &c->job.session->watermarks;
+    return w->on && c->in_tree && c->job.group == w->group;
+}
+
 /* server_wait.c */
 void edge_session_activate(struct edge_session *e); /* the next flush visits it */
 void edge_session_write(struct edge_session *e, const struct edge_frame *f);
@@ -237,6 +269,19 @@ void edge_reply_after_cursor(struct edge_reply *r, struct edge_cursor *c);
 void edge_reply_after_group(struct edge_reply *r); /* the same for all cursors of its group */
 void edge_fences_retry(struct edge_session *e);
 void edge_session_write_progress(struct edge_session *e); /* see EDGE_ALL_CURSORS */
+
+/* server_watermark.c */
+void edge_watermarks_open(struct edge_cursor *c); /* @c is new, and busy */
+void edge_watermarks_close(struct edge_cursor *c);
+/* @c has had a turn, and no message of it is being split. */
+void edge_watermarks_after_turn(struct edge_cursor *c);
+/* The edge may have seen the present head of @group, so a watermark has to reach that. */
+void edge_watermarks_request(struct edge_session *e, uint32_t group);
+/* Asks for a watermark with this heartbeat, and returns the flag for its STATE. */
+uint64_t edge_watermarks_beat(struct edge_session *e);
+bool edge_watermarks_are_due(const struct edge_session *e);
+/* Writes the watermark if it is due. Returns false if the next flush has to continue the work. */
+bool edge_watermarks_write(struct edge_session *e);
 
 /* server_recent.c */
 struct edge_topic *edge_topic_find(const struct edge_server *s, struct dun_slice name);

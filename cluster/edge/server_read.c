@@ -368,5 +368,6 @@ void edge_read_turn(struct edge_read *r, enum edge_lane lane)
         if (lane == EDGE_LANE_PAGES) return; /* a large page sends one item in a turn */
     }
     edge_session_write(e, &r->end);
+    edge_watermarks_request(e, r->reply.job.group);
     edge_read_destroy(r);
 }

@@ -79,6 +79,7 @@ void edge_session_write_state(struct edge_session *e)
                                     (s->state.state_full ? EDGE_FLAG_STATE_FULL : 0U) |
                                     (s->state.changing ? EDGE_FLAG_CHANGING : 0U),
                            .data = dun_slice(s->state.lagging, len)};
+    f.flags |= edge_watermarks_beat(e);
     e->state_ms = s->host->now_ms;
     if (s->clocks.len != 0) {
         edge_write_frame(&e->stream.frames, &f); /* no packet may end between the two */
@@ -150,8 +151,9 @@ static void serve(struct edge_session *e)
         if (lane == EDGE_LANES) break;
         take_turn(e, lane);
     }
+    bool finished = edge_watermarks_write(e);
     dun_list_remove(&e->active);
-    if (!may_work(e->server)) edge_session_activate(e); /* behind the other edges */
+    if (!finished || !may_work(e->server)) edge_session_activate(e); /* behind the other edges */
     if (edge_stream_is_due(&e->stream)) edge_session_send_packet(&e->stream);
 }
 

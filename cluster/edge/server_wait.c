@@ -128,7 +128,10 @@ void edge_cursor_set_busy(struct edge_cursor *c)
     c->due_ms = e->server->host->now_ms;
     c->fence = e->fences[c->job.group].number;
     e->fences[c->job.group].busy++;
+    e->fences[c->job.group].busy_in_trees += c->in_tree;
     e->busy_count++;
+    if (edge_cursor_has_watermarks(c))
+        dun_min_heap_set(&e->watermarks.heap, &c->covered, e->watermarks.idle_seq);
 }
 
 void edge_cursor_wake(struct edge_cursor *c)
@@ -164,6 +167,8 @@ void edge_cursor_reached(struct edge_cursor *c, uint64_t number)
         DUN_ASSERT(f->busy != 0 && e->busy_count != 0);
         c->busy = false;
         f->busy--;
+        f->busy_in_trees -= c->in_tree;
+        dun_min_heap_remove(&e->watermarks.heap, &c->covered);
         e->busy_count--;
         dun_list_remove(&c->job.link);
         edge_cursor_note_lag(c);

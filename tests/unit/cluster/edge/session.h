@@ -44,21 +44,24 @@ static inline const char *end_words(void)
 static inline void describe_frame(const struct edge_frame *f)
 {
     static const char *const names[EDGE_F_TYPES] = {
-        "OPEN",     "CLOSE",   "RESUMED", "READ",   "PUBLISH", "CHANGE", "CAST",
-        "POSITION", "GONE",    "MESSAGE", "ITEM",   "PAGE",    "RESULT", "REFUSE",
-        "VIEW",     "VERDICT", "STATE",   "CLOCKS", "PART",    "MISSED", "LOAD"};
+        "OPEN",  "CLOSE",   "RESUMED", "READ",   "PUBLISH", "CHANGE",    "CAST", "POSITION",
+        "GONE",  "MESSAGE", "ITEM",    "PAGE",   "RESULT",  "REFUSE",    "VIEW", "VERDICT",
+        "STATE", "CLOCKS",  "PART",    "MISSED", "LOAD",    "WATERMARK", "LAG"};
     if (f->type == EDGE_F_STATE || f->type == EDGE_F_LOAD)
         return; /* they come with every heartbeat */
     next_word();
     dun_buf_str(&words, names[f->type]);
     if (f->channel.len != 0)
         dun_buf_printf(&words, " %.*s", (int)f->channel.len, (const char *)f->channel.data);
-    if (f->type == EDGE_F_OPEN || f->type == EDGE_F_POSITION || f->type == EDGE_F_PAGE)
+    if (f->type == EDGE_F_OPEN || f->type == EDGE_F_POSITION || f->type == EDGE_F_PAGE ||
+        f->type == EDGE_F_WATERMARK)
         dun_buf_printf(&words, " %" PRIu64 ":%" PRIu64, f->epoch, f->seq);
     if (f->type == EDGE_F_MESSAGE || f->type == EDGE_F_ITEM)
         dun_buf_printf(&words, " %" PRIu64, f->seq);
     if (f->type == EDGE_F_RESULT || f->type == EDGE_F_REFUSE)
         dun_buf_printf(&words, " %" PRIu64, f->request);
+    if (f->type == EDGE_F_LAG)
+        dun_buf_printf(&words, " %" PRIu64 "%s", f->id, f->flags == EDGE_FLAG_DONE ? " ends" : "");
     if (f->floor != 0) dun_buf_printf(&words, " floor %" PRIu64, f->floor);
 }
 

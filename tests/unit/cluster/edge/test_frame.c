@@ -41,7 +41,9 @@ static void each_frame_has_its_fields_in_the_released_order(void **state)
                                                    [EDGE_F_CLOCKS] = "11 d",
                                                    [EDGE_F_PART] = "12 01 0e d",
                                                    [EDGE_F_MISSED] = "13 01 0a",
-                                                   [EDGE_F_LOAD] = "14 0c 0d 0b"};
+                                                   [EDGE_F_LOAD] = "14 0c 0d 0b",
+                                                   [EDGE_F_WATERMARK] = "18 05 06 c",
+                                                   [EDGE_F_LAG] = "19 01 0e"};
     struct edge_frame f = {.id = 1,
                            .request = 2,
                            .group = 3,
