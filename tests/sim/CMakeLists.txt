@@ -18,7 +18,7 @@ set_property(SOURCE ${CMAKE_CURRENT_SOURCE_DIR}/sim_main.c APPEND
 add_executable(dunlin-sim ${sim_sources})
 target_link_libraries(dunlin-sim dun_sim_node)
 # Seeds a second are what finds faults: the small functions of both are inlined into each other.
-if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
+if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   set_target_properties(dun_sim_node dunlin-sim PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON)
 endif()
 
