@@ -2,6 +2,8 @@
 #include "../../codec/mqtt_test.h"
 #include "../../hub_fixture.h"
 
+#include "cluster/format.h"
+#include "transport/protocol/mqtt/conn.h"
 #include "transport/protocol/mqtt/mqtt.h"
 #include "transport/protocol/mqtt/rules.h"
 
@@ -12,6 +14,8 @@ int dun_mutation;
 
 #define CONNECT "10 ('MQTT' 04 00 0000 'lamp')" /* 3.1.1, with a persistent session */
 #define SUBSCRIBE "82 (0001 'a' 01)"
+
+enum { HISTORY_SIZE = 100 };
 
 static struct fx *f;
 static struct fx_client *clients[3];
@@ -138,6 +142,95 @@ static void a_lost_right_ends_the_session(void **state)
     assert_int_equal(c->s.phase, SESSION_OPEN);
 }
 
+static struct fx_client *lamp_with_two_filters(void)
+{
+    struct fx_client *c = subscribed_lamp();
+    say(c, "82 (0002 'b' 01)");
+    run(true);
+    expect(c, "90 (0002 01)");
+    return c;
+}
+
+static void two_filters_keep_one_order(void **state)
+{
+    (void)state;
+    say(lamp_with_two_filters(), "e0 00");
+    run(true);
+    for (int i = 0; i < 4; i++)
+        fx_publish(f, i % 2 == 0 ? "@t:a" : "@t:b", "1");
+
+    struct fx_client *c = connect_lamp(CONNECT, "20 (01 00)");
+    for (int i = 0; i < 4; i++)
+        expect(c, i % 2 == 0 ? "32 ('a' 0000 31)" : "32 ('b' 0000 31)");
+}
+
+static void a_cursor_does_not_run_ahead_of_its_worker(void **state)
+{
+    (void)state;
+    struct fx_client *c = lamp_with_two_filters();
+    for (int i = 0; i <= MQTT_WINDOW_MIN; i++)
+        fx_publish(f, "@t:a", "1");
+    run(true);
+    /* The cursor of 'a' waits for the window, and will read both from the log. That of 'b' is live. */
+    struct store_msg *late[] = {fx_log(f, "@t:b", "2"), fx_log(f, "@t:a", "3")};
+    for (int i = 0; i < MQTT_WINDOW_MIN; i++)
+        acknowledge(c, expect(c, "32 ('a' 0000 31)"));
+    run(true);
+    hub_deliver(&f->hub, late, 2);
+    store_msg_unref(late[0]);
+    store_msg_unref(late[1]);
+    run(true);
+    expect(c, "32 ('a' 0000 31)");
+    expect(c, "32 ('b' 0000 32)");
+    expect(c, "32 ('a' 0000 33)");
+}
+
+static void only_what_is_unacknowledged_comes_again(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    fx_publish_many(f, "@t:a", 1, 2);
+    run(true);
+    unsigned id = expect(c, "32 ('a' 0000 31)");
+    acknowledge(c, expect(c, "32 ('a' 0000 32)"));
+    say(c, "e0 00");
+    run(true);
+
+    c = connect_lamp(CONNECT, "20 (01 00)");
+    assert_int_equal(expect(c, "3a ('a' 0000 31)"), id);
+    assert_int_equal(c->got.len, 0);
+}
+
+/* The topic has one letter, and so has the payload. */
+static void retain(struct fx_client *c, uint8_t topic, uint8_t payload)
+{
+    fx_feed(c, (uint8_t[]){0x33, 6, 0, 1, topic, 0, 1, payload}, 8);
+    run(true);
+    expect(c, "40 (0001)");
+}
+
+static void a_value_that_changes_in_a_round_arrives(void **state)
+{
+    enum { LAST = 'A' + MQTT_WINDOW_MIN, PACKET = 8, TOPIC_AT = 4 };
+    uint8_t newest = 0;
+    (void)state;
+    struct fx_client *sensor = connect_lamp("10 ('MQTT' 04 02 0000 'sensor')", "20 (00 00)");
+    for (uint8_t topic = 'A'; topic <= LAST; topic++)
+        retain(sensor, topic, '1');
+    struct fx_client *c = connect_lamp("10 ('MQTT' 04 02 0000 'panel')" "82 (0001 '+' 01)", "20 (00 00)");
+    expect(c, "90 (0001 01)");
+    retain(sensor, LAST, '2');
+    fx_publish_many(f, "@t:other/topic", 1, HISTORY_SIZE);
+
+    for (; c->got.len != 0; run(true)) {
+        const uint8_t *packet = c->got.data;
+        if (packet[TOPIC_AT] == LAST) newest = packet[PACKET - 1];
+        acknowledge(c, (unsigned)packet[TOPIC_AT + 1] << 8 | packet[TOPIC_AT + 2]);
+        dun_buf_drop_front(&c->got, PACKET);
+    }
+    assert_int_equal(newest, '2');
+}
+
 static void a_subscription_begins_at_its_read_barrier(void **state)
 {
     struct store_result r;
@@ -162,12 +255,13 @@ static int set_up(void **state)
     (void)state;
     static const struct hub_namespace namespaces[] = {
         {.store = {.name = "", .history_size = 1000, .history_ttl_ms = 300000}},
-        {.store = {.name = "@t", .history_size = 1000, .history_ttl_ms = 300000}}};
+        {.store = {.name = "@t", .history_size = HISTORY_SIZE, .history_ttl_ms = 300000}}};
     const struct store_namespace kept[] = {hub_namespace_store(&namespaces[0]),
                                            hub_namespace_store(&namespaces[1])};
     f = fx_create();
     assert_int_equal(store_set_namespaces(f->store, kept, DUN_COUNT(kept)), DUN_OK);
     f->keeps_ops = true;
+    f->node.change.level = FORMAT_LEVEL_NEWEST;
     f->options.anonymous_without_token = true;
     f->options.namespaces = namespaces;
     f->options.namespace_count = DUN_COUNT(namespaces);
@@ -191,6 +285,10 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(pubcomp_follows_the_commit_of_the_release, set_up, tear_down),
     cmocka_unit_test_setup_teardown(subscribing_again_loses_no_message, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_lost_right_ends_the_session, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(two_filters_keep_one_order, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_cursor_does_not_run_ahead_of_its_worker, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(only_what_is_unacknowledged_comes_again, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_value_that_changes_in_a_round_arrives, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_subscription_begins_at_its_read_barrier, set_up, tear_down)};
 
 static bool story_finds_its_mutation(size_t index)
