@@ -53,7 +53,8 @@ static void ask(struct net *t, enum edge_request_type type)
     DUN_ASSERT(e == DUN_OK);
 }
 
-/* The edge has cursor 1, and waits for read 2 and for publish 1. The voter has a tree. */
+/* The edge has cursor 1, and waits for read 2 and for publish 1. The voter has a tree, whose
+ * watermarks begin when the input opens a session channel. */
 static struct net *start(void)
 {
     struct net *t = net_create(2, 1, 0);

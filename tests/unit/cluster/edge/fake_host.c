@@ -107,8 +107,10 @@ static void host_send(struct edge_host *h, const struct edge_peer *to,
                       const struct edge_header *head, struct dun_slice frames)
 {
     struct fake_packet *p = dun_calloc(1, sizeof *p);
+    struct edge_header announced = *head;
+    announced.features |= (uint64_t)fake_of(h)->level_max << EDGE_LEVEL_SHIFT;
     p->to = *to;
-    edge_write_header(&p->bytes, head);
+    edge_write_header(&p->bytes, &announced);
     dun_buf_slice(&p->bytes, frames);
     dun_slist_append(&fake_of(h)->packets, &p->link);
 }
@@ -140,7 +142,14 @@ static void host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct
     DUN_ASSERT(group == store_group_of(dun_slice(m->channel, m->channel_len), h->group_count));
     e->type = FAKE_COMMIT;
     e->msg = m;
-    DESCRIBE(e, "commit %.16s %" PRIu64 " %.*s", m->channel, m->seq, SHORT(m->data));
+    struct dun_slice name = dun_slice(m->channel, m->channel_len);
+    if (m->kind == STORE_MSG_WATERMARK)
+        DESCRIBE(e, "watermark %" PRIu64 ":%" PRIu64, m->epoch, m->passed_seq);
+    else if (m->kind == STORE_MSG_LAG)
+        DESCRIBE(e, "lag of %.16s %s", m->channel,
+                 store_position(h->store, group, name).lags ? "begins" : "ends");
+    else
+        DESCRIBE(e, "commit %.16s %" PRIu64 " %.*s", m->channel, m->seq, SHORT(m->data));
 }
 
 static void host_resync(struct edge_host *h, uint32_t group, struct dun_slice channel)

@@ -11,6 +11,8 @@
     X(named_in_old_session, ch->session--, "named ==")                           \
     X(waits_though_loaded, edge_cookies_add(&ch->waiters, 9), "!loaded ||")      \
     X(unused_but_not_idle, ch->users = 0, "&ch->idle")                           \
+    X(lag_unlisted, ch->cached->lags = true, "&ch->lag")                         \
+    X(watermark_not_shown, c->watermark.seq++, "store_watermark")                \
     X(unloaded_count, c->unloaded++, "c->unloaded ==")                           \
     X(cursor_bytes, c->cursor_bytes--, "c->cursor_bytes ==")                     \
     X(deadlines_unordered, q->since_ms++, "since_ms <=")                         \

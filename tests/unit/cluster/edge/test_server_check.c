@@ -33,6 +33,8 @@ static void move_job(struct edge_job *job, struct dun_list *to)
     X(recents_unordered, busy->next->number++, "r->number > number")                        \
     X(recent_bytes, s->recent_bytes++, "s->recent_bytes ==")                                \
     X(busy_count, e->fences[idle->job.group].busy++, "f->busy ==")                          \
+    X(excluded_but_idle, idle->excluded = true, "holds_back +")                             \
+    X(excluded_count, e->watermarks.excluded++, "w->excluded ==")                           \
     X(cursor_count, s->cursor_count--, "s->cursor_count ==")                                \
     X(cursor_bytes, e->cursor_bytes++, "e->cursor_bytes ==")                                \
     X(read_count, e->read_count--, "e->read_count ==")                                      \
