@@ -67,6 +67,7 @@ bool sim_converged(struct sim *s, char *why, size_t size)
     if (!sim_role_converged(s, voter->had[0].roster, why, size)) return false;
     if (s->edges != NULL && !sim_edge_converged(s, voter, why, size)) return false;
     if (s->trees != NULL && !sim_tree_converged(s, voter, why, size)) return false;
+    if (s->watermarks != NULL && !sim_watermark_converged(s, voter, why, size)) return false;
     if (s->pending == 0 && sim_client_unanswered(s) == 0) return true;
     snprintf(why, size, "%u publishes are not settled, %u tries not answered", s->pending,
              sim_client_unanswered(s));

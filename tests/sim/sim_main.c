@@ -47,12 +47,13 @@ static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
     "                  [--profile default|loss|any] [--swarm 1..10] [--jobs N]\n"
     "                  [--members fixed|changes|candidates|any] [--edges 1..100|some|none|any]\n"
-    "                  [--directories some|none|any] [--trees some|none|any]\n"
+    "                  [--directories some|none|any] [--trees some|none|any] [--watermarks]\n"
     "                  [--open FILE] [--json FILE] [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
     "Runs N seeds from S on; a failing one is printed with what it violated. --swarm (9):\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
+    "--watermarks: there are edges and a tree, and each edge asks for watermarks.\n"
     "--open: a fault that FILE lists is reported, and fails no seed (tests/sim/open.txt).\n"
     "--json: write the totals and each fault, with the command that replays it, to FILE.\n"
     "--replay runs each seed twice and compares; --find ends well at the first violation.\n"
@@ -313,8 +314,10 @@ static bool number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
 
 static bool flag(struct settings *set, const char *arg)
 {
-    bool *flags[] = {&set->events, &set->verbose, &set->find, &set->replay};
-    static const char *const names[] = {"--events", "--verbose", "--find", "--replay"};
+    bool *flags[] = {&set->events, &set->verbose, &set->find, &set->replay,
+                     &set->choice.watermarks};
+    static const char *const names[] = {"--events", "--verbose", "--find", "--replay",
+                                        "--watermarks"};
     for (size_t i = 0; i < DUN_COUNT(names); i++)
         if (strcmp(arg, names[i]) == 0) return *flags[i] = true;
     return false;

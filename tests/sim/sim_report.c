@@ -19,6 +19,7 @@ static void write_replay(struct dun_buf *b, const struct sim_choice *c, uint64_t
         dun_buf_printf(b, " --edges %s", c->edges == SIM_WITH ? "some" : "none");
     if (c->directories != SIM_DRAWN)
         dun_buf_printf(b, " --directories %s", c->directories == SIM_WITH ? "some" : "none");
+    if (c->watermarks) dun_buf_str(b, " --watermarks");
 }
 
 static void write_fault(struct sim_report *r, const struct sim_result *result)

@@ -96,6 +96,8 @@ static const struct sim_schedule stories[] = {
     {"wan_failover", sim_wan_failover},
     {"wan_many_channels", sim_wan_many_channels},
     {"wan_firewall", sim_wan_firewall},
+    {"wan_watermark_flood", sim_wan_watermark_flood},
+    {"wan_watermark_move", sim_wan_watermark_move},
     {"state_users", sim_state_users},
     {"owed_survives", sim_owed_survives},
     {"owed_in_full_store", sim_owed_in_full_store},

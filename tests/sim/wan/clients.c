@@ -1,4 +1,4 @@
-/* tests/sim/wan/clients.c: publishers, subscribers and readers; they check (1) and (2) of wan.h. */
+/* tests/sim/wan/clients.c: publishers, subscribers and readers; they check (1), (2) and (5) of wan.h. */
 #include "tests/sim/wan/wan.h"
 
 #include "base/assert.h"
@@ -53,9 +53,14 @@ static void open_channel(struct wan *w, struct wan_channel *c)
 struct wan_channel *wan_channel(struct wan *w, struct wan_channel c)
 {
     DUN_ASSERT(w->channel_count < WAN_CHANNELS_MAX);
+    const char *prefix = c.no_history ? "bare:" : "";
+    if (c.in_tree) {
+        prefix = WAN_TREE ":";
+        c.group = store_group_of(dun_slice_str(prefix), WAN_GROUPS);
+    }
     do {
-        (void)snprintf(c.name, sizeof c.name, "%s%u-%u", c.no_history ? "bare:" : "",
-                       (uint8_t)w->channel_count, (uint16_t)wan_draw(w, 1000));
+        (void)snprintf(c.name, sizeof c.name, "%s%u-%u", prefix, (uint8_t)w->channel_count,
+                       (uint16_t)wan_draw(w, 1000));
     } while (store_group_of(dun_slice_str(c.name), WAN_GROUPS) != c.group);
     if (c.bytes < sizeof(struct stamp)) c.bytes = sizeof(struct stamp);
     struct wan_channel *added = &w->channels[w->channel_count++];
@@ -87,6 +92,14 @@ void wan_open_idle(struct wan *w, uint32_t first, uint32_t count)
         if (i % 20 == 0) wan_run(w, 1);
     }
     wan_until(w, "ms until the idle channels are open", are_all_open, 30000);
+}
+
+void wan_open_session_channel(struct wan *w)
+{
+    w->idle_opening++;
+    ask_edge(w, WAN_TREE ":" STORE_SESSION_BRANCH "1",
+             (struct edge_request){.type = EDGE_OPEN, .cookie = cookie_of(w, OPEN_IDLE, 0)});
+    wan_until(w, "ms until the session channel is open", are_all_open, 5000);
 }
 
 static void publish_one(struct wan *w, struct wan_channel *c)
@@ -202,6 +215,25 @@ static void take_message(struct wan *w, struct wan_channel *c, const struct stor
     c->seq = m->seq;
     c->jumped = c->missed = false;
     note_delay(w, c, stamp.at_ms);
+    if (!c->in_tree || c->lags) return;
+    if (m->seq <= w->watermark)
+        wan_fail(w, "offset %" PRIu64 " of %s comes after the watermark %" PRIu64, m->seq, c->name,
+                 w->watermark);
+    if (c->uncovered_seq != 0) return;
+    c->uncovered_seq = m->seq;
+    c->uncovered_since_ms = w->now_ms;
+}
+
+static void take_watermark(struct wan *w, uint64_t seq)
+{
+    if (seq <= w->watermark) wan_fail(w, "the watermark falls to %" PRIu64, seq);
+    w->watermark = seq;
+    for (struct wan_channel *c = w->channels; c < w->channels + w->channel_count; c++) {
+        if (c->uncovered_seq == 0 || c->uncovered_seq > seq) continue;
+        if (w->now_ms - c->uncovered_since_ms > c->uncovered_ms)
+            c->uncovered_ms = w->now_ms - c->uncovered_since_ms;
+        c->uncovered_seq = 0;
+    }
 }
 
 static void take_commit(struct wan *w, const struct store_msg *m)
@@ -209,6 +241,14 @@ static void take_commit(struct wan *w, const struct store_msg *m)
     struct wan_channel *c = w->channels, *end = c + w->channel_count;
     while (c < end && strcmp(c->name, m->channel) != 0)
         c++;
+    if (w->has_tree && m->kind == STORE_MSG_WATERMARK) {
+        take_watermark(w, m->passed_seq);
+        return;
+    }
+    if (w->has_tree && m->kind == STORE_MSG_LAG) { /* that may be the session channel's */
+        if (c != end) c->lags = !c->lags;
+        return;
+    }
     if (c == end || (store_msg_is_notice(m) && !c->may_lose))
         wan_fail(w, "%s gets a notice of kind %d, but should lose nothing", m->channel, m->kind);
     else if (store_msg_is_notice(m))

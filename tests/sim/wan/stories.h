@@ -37,4 +37,10 @@ bool sim_wan_many_channels(bool trace);
 /* Peers must replace the connections that a firewall has silently dropped. */
 bool sim_wan_firewall(bool trace);
 
+/* watermarks.c */
+/* Beside a flooded channel, the watermark must cover the others' messages after about 100 ms. */
+bool sim_wan_watermark_flood(bool trace);
+/* The watermark must stay true when the edge moves to a voter that is behind it. */
+bool sim_wan_watermark_move(bool trace);
+
 #endif

@@ -204,7 +204,9 @@ static void print_log(void *ctx, enum dun_log_level level, const char *line)
 void wan_start(struct wan *w, uint32_t host)
 {
     static const struct store_namespace namespaces[] = {
-        {.name = "", .history_size = 5000, .history_ttl_ms = 3600000}, {.name = "bare"}};
+        {.name = "", .history_size = 5000, .history_ttl_ms = 3600000},
+        {.name = "bare"},
+        {.name = WAN_TREE, .history_size = 5000, .history_ttl_ms = 3600000}};
     struct wan_host *h = &w->hosts[host];
     char why[256];
     DUN_ASSERT(h->node == NULL);
@@ -212,11 +214,11 @@ void wan_start(struct wan *w, uint32_t host)
         .wan = w,
         .log = {.write = print_log, .ctx = h, .level_min = DUN_LOG_INFO},
         .boot = node_boot_next(h->boot, WALL_BASE_MS + w->now_ms, dun_prng_next(&w->prng))};
-    dun_err e =
-        store_create(&h->store, &(struct store_config){.group_count = WAN_GROUPS,
-                                                       .namespaces = namespaces,
-                                                       .namespace_count = DUN_COUNT(namespaces),
-                                                       .max_memory = 256 << 20});
+    dun_err e = store_create(
+        &h->store, &(struct store_config){.group_count = WAN_GROUPS,
+                                          .namespaces = namespaces,
+                                          .namespace_count = DUN_COUNT(namespaces) - !w->has_tree,
+                                          .max_memory = 256 << 20});
     DUN_ASSERT(e == DUN_OK);
     struct node_config c = {.name = names[host],
                             .gossip_addr = addrs[host][NODE_GOSSIP],

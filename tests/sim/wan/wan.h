@@ -5,12 +5,15 @@
  *     unless the story expects that channel to lose messages.
  * (2) Every publish succeeds. At the edge, its result follows its message.
  * (3) No step does more than WAN_WORK_MAX units of edge_status.work, and each unit takes time.
- * (4) Until the story disturbs a voter, all are ready, and none suspects another. */
+ * (4) Until the story disturbs a voter, all are ready, and none suspects another.
+ * (5) No message comes after a watermark that has reached it, unless its channel lags. */
 #ifndef DUN_TESTS_SIM_WAN_WAN_H
 #define DUN_TESTS_SIM_WAN_WAN_H
 
 #include "base/prng.h"
 #include "tests/sim/wan/net.h"
+
+#define WAN_TREE "@t"
 
 enum { WAN_GROUPS = 4, WAN_CHANNELS_MAX = 128, WAN_READERS_MAX = 128, WAN_WORK_MAX = 20000 };
 
@@ -33,6 +36,7 @@ struct wan_channel {
     bool no_history, skip_history;
     bool unopened; /* it has no subscriber at the edge */
     bool may_lose;
+    bool in_tree;   /* that decides its group */
     uint32_t group; /* mostly 0, since channels disturb each other most within a group */
 
     char name[16];
@@ -43,6 +47,9 @@ struct wan_channel {
     bool jumped, missed; /* such a notice has come since the last message */
     uint64_t notices;
     uint64_t delay_ms; /* the longest from a publish to its result, or its arrival at the edge */
+    bool lags;
+    /* The first message that waits for a watermark, or 0; when it arrived; the longest such wait. */
+    uint64_t uncovered_seq, uncovered_since_ms, uncovered_ms;
 };
 
 /* A client that resumes at the edge, as transport/hub does. */
@@ -58,6 +65,8 @@ struct wan {
     bool trace, failed;
     bool voters_disturbed;
     bool edge_stays_ready; /* a story sets it while that must hold */
+    bool has_tree;         /* a story sets it before wan_begin() */
+    uint64_t watermark;    /* the last that the edge has reported */
     struct wan_net net;
     struct wan_host hosts[WAN_HOSTS];
     struct wan_channel channels[WAN_CHANNELS_MAX];
@@ -103,6 +112,7 @@ uint32_t wan_voter(struct wan *w); /* of the edge, which must have one */
 struct wan_channel *wan_channel(struct wan *w, struct wan_channel c);
 void wan_publish(struct wan *w, struct wan_channel *c, uint32_t count);
 void wan_open_idle(struct wan *w, uint32_t first, uint32_t count);
+void wan_open_session_channel(struct wan *w); /* the edge then gets watermarks */
 void wan_resume(struct wan *w, struct wan_channel *c, uint64_t seq);
 /* Sends a read barrier, and a read of the current log. Before each reply, the edge must have all of
  * @c that is acknowledged now. */
