@@ -498,6 +498,8 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     ops.log = lc->log;
     ops.stalled = conns_stalled;
     ops.input_waits = conns_input_waits;
+    ops.has_hung_up = conns_has_hung_up;
+    ops.read_ahead = conns_read_ahead;
     ops.take_certificate = conns_take_certificate;
     ops.limit_unsent = conns_limit_unsent;
     hub_init(&w->hub, &lc->session, l->store, &ops, (uint8_t)index, loop_random());

@@ -26,7 +26,8 @@ struct conn {
     uint8_t events;       /* that the loop polls for */
     bool passed_over : 1; /* it waits since an earlier turn; polling would only tell so again */
     bool guest : 1, spared : 1;
-    bool ended : 1; /* the client has closed its sending side, but may still read */
+    bool ended : 1;       /* the client has closed its sending side, but may still read */
+    bool reads_ahead : 1; /* see hub_ops.read_ahead */
     bool closing : 1, shut : 1;
 };
 
@@ -263,8 +264,9 @@ static void read_once(struct conn *c)
 {
     struct conns *cs = conns_of(c);
     struct session *s = &c->session;
-    bool had_begun = c->stream.begun;
+    bool had_begun = c->stream.begun, is_awaited = c->reads_ahead;
     size_t len = 0;
+    c->reads_ahead = false;
     session_note_read(s);
     if (c->header != NULL && !read_header(c)) {
         update_poll(c);
@@ -282,6 +284,7 @@ static void read_once(struct conn *c)
     } else if (e != DUN_E_MORE) {
         close_conn(c);
     }
+    if (is_awaited && e != DUN_OK && !c->closing) session_wake(s);
     update_poll(c);
 }
 
@@ -290,7 +293,7 @@ bool conns_read_next(struct conns *cs)
     struct conn *c = DUN_ITEM(dun_list_first(&cs->waiting), struct conn, waiting);
     if (c == NULL) return false;
     wait_no_more(c);
-    if (c->session.held) {
+    if (c->session.held && !c->reads_ahead) {
         session_note_read(&c->session);
         session_resume(&c->session);
     } else {
@@ -449,12 +452,33 @@ bool conns_stalled(struct session *s, uint32_t ms)
     return waiting > 0 && (info.tcpi_last_data_sent >= ms || info.tcpi_last_ack_recv >= ms);
 }
 
+/* A reset counts as any of the @events. */
+static bool socket_has(const struct conn *c, short events)
+{
+    struct pollfd p = {.fd = c->stream.fd, .events = events};
+    return poll(&p, 1, 0) > 0;
+}
+
 bool conns_input_waits(struct session *s)
 {
     const struct conn *c = DUN_CONTAINER(s, struct conn, session);
-    struct pollfd p = {.fd = c->stream.fd, .events = POLLIN};
     if (c->closing) return false;
-    return dun_list_linked(&c->waiting) || ((c->events & UV_READABLE) != 0 && poll(&p, 1, 0) > 0);
+    return dun_list_linked(&c->waiting) ||
+           ((c->events & UV_READABLE) != 0 && socket_has(c, POLLIN));
+}
+
+bool conns_has_hung_up(struct session *s)
+{
+    const struct conn *c = DUN_CONTAINER(s, struct conn, session);
+    return c->closing || c->ended || socket_has(c, POLLRDHUP);
+}
+
+bool conns_read_ahead(struct session *s)
+{
+    struct conn *c = DUN_CONTAINER(s, struct conn, session);
+    c->reads_ahead = !c->closing && !c->ended && (c->stream.holds || socket_has(c, POLLIN));
+    if (c->reads_ahead && !dun_list_linked(&c->waiting)) wait_for_turn(c);
+    return c->reads_ahead;
 }
 
 bool conns_take_certificate(struct session *s, struct dun_buf *name)
