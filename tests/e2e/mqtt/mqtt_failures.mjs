@@ -4,7 +4,8 @@ import { dunlin, pick } from '../lib/env.mjs';
 import { total } from '../lib/idlers.mjs';
 import { channelOf, MqttClient, mqttClient, mqttSocket, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
 import { CONFIG, insistentClient, primaryOf, range } from '../lib/mqtt_faults.mjs';
-import { run, story } from '../lib/peers.mjs';
+import { run, scratchDir, story } from '../lib/peers.mjs';
+import { makeCertificate } from '../lib/tls.mjs';
 import { succeeds } from '../lib/voters.mjs';
 import { until, within } from '../lib/wait.mjs';
 
@@ -125,6 +126,110 @@ story('a frozen edge and a frozen primary wake, and change nothing', async () =>
     assert.deepEqual(latecomer.of(id), expected.slice(-1), `the retained message of ${id}`);
   }
   await Promise.all(moved.map((client) => client.ping()));
+});
+
+const PERSISTENT = { version: 5, properties: { sessionExpiryInterval: 600 } };
+const publishing = (id, payload, more) => ({ cmd: 'publish', topic: statusOf(id), payload, ...more });
+
+/** Sends a CONNECT with a clean start and a will, and then each of @packets. */
+function hurry(client, id, ...packets) {
+  client.send(client.connectPacket({ ...device(id), ...PERSISTENT }));
+  for (const packet of packets) client.send(packet);
+}
+
+async function hangUp(client, how) {
+  if (how === 'close frame') return client.socket.close();
+  await new Promise((resolve) => (client.over === 'ws' ? client.socket.ping(resolve) : client.socket.write('', resolve)));
+  return how === 'reset' ? client.socket.resetAndDestroy() : client.drop();
+}
+
+/** Waits until @peer has dealt with the CONNECTs that it has got, and has only @count clients. */
+async function settle(peer, count) {
+  await (await insistentClient(peer)).disconnect();
+  await until(`${peer.name} has ${count} clients`, 30_000, async () => (await total([peer], 'dunlin_mqtt_clients')) === count);
+  await (await insistentClient(peer)).disconnect();
+}
+
+story('a peer that wakes serves what abandoned connections have published, and harms no session', async () => {
+  const config = { ...CONFIG, workers: 1 };
+  const { peers: [n1], edges: [edge] } = await startMqtt({ peers: 1, edges: 1, config, tls: makeCertificate(scratchDir()) });
+  const watcher = await watch(n1);
+  const ends = [['tcp', 'end'], ['tcp', 'reset'], ['tls', 'end'], ['ws', 'end'], ['ws', 'close frame']];
+  const pings = Buffer.alloc(70_000, Buffer.from([0xc0, 0])); // These exceed one read of the peer.
+  const sends = {
+    nothing: () => [],
+    ping: () => [{ cmd: 'pingreq' }],
+    subscribe: () => [{ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'other', qos: 1 }] }],
+    qos2: (id) => [publishing(id, 'repeated', { qos: 2, messageId: 1 })],
+    publish: (id) => [publishing(id, 'late')],
+    long: (id) => [pings, publishing(id, 'late')],
+  };
+  const devices = [];
+  for (const [over, how] of ends)
+    for (const what of Object.keys(sends))
+      for (const then of ['stays', 'sleeps']) {
+        // A reset discards what the socket has not sent yet, and the peer does not look so far for a close frame.
+        if (how !== 'end' && what === 'long') continue;
+        devices.push({ id: `${over}-${how}-${what}-${then}`, how, what, then, old: await mqttSocket(edge, { over }) });
+      }
+
+  await edge.pause();
+  await Promise.all(devices.map(async (d) => {
+    hurry(d.old, d.id, ...sends[d.what](d.id));
+    await hangUp(d.old, d.how);
+    d.client = await mqttClient(n1, { ...device(d.id), ...PERSISTENT });
+    if (d.then === 'sleeps') await d.client.disconnect();
+  }));
+  edge.resume();
+  const publishers = devices.filter(({ what }) => what === 'publish' || what === 'long');
+  await watcher.sees(publishers.map(({ id }) => id), 'late');
+  await settle(edge, 0);
+  await watcher.catchUp();
+  for (const d of devices) {
+    assert.deepEqual(watcher.of(d.id), publishers.includes(d) ? ['late'] : [], d.id);
+    if (d.then === 'stays') await d.client.ping();
+    else assert.ok((await mqttClient(n1, { ...PERSISTENT, clientId: d.id, clean: false })).connack.sessionPresent, d.id);
+  }
+});
+
+story('an attach that is in flight when its client gives up harms no session', async () => {
+  const { peers: [n1], edges: [slow, other] } = await startMqtt({ peers: 1, edges: 2, config: { ...CONFIG, workers: 1 } });
+  const watcher = await watch(other);
+  const owners = await Promise.all(['tcp', 'ws'].map((over) => mqttClient(other, device(over))));
+  await settle(slow, 0);
+  await n1.pause();
+  const abandoned = await Promise.all(['tcp', 'ws', 'tcp'].map((over) => mqttSocket(slow, { over })));
+  for (const [i, id] of ['tcp', 'ws', 'new'].entries()) hurry(abandoned[i], id);
+  await until('they have logged in', 10_000, async () => (await total([slow], 'dunlin_mqtt_clients')) === 3);
+  for (const client of abandoned) await hangUp(client, client.over === 'ws' ? 'close frame' : 'end');
+  n1.resume();
+  await settle(slow, 0);
+  await watcher.catchUp();
+  assert.deepEqual(['tcp', 'ws', 'new'].flatMap(watcher.of), []);
+  for (const owner of owners) await owner.ping();
+});
+
+story('a client that means to close at once gets its own session', async () => {
+  const { peers: [n1] } = await startMqtt({ peers: 1, config: CONFIG });
+  const watcher = await watch(n1);
+  const owner = await mqttClient(n1, { version: 5, clientId: 'polite' });
+  await n1.pause();
+  const [polite, hasty, reader, probe] = await Promise.all(range(4).map(() => mqttSocket(n1)));
+  hurry(polite, 'polite', publishing('polite', 'hello'), { cmd: 'disconnect' });
+  hurry(hasty, 'hasty', publishing('hasty', 'hello'));
+  hurry(reader, 'reader', { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'commands', qos: 1 }] });
+  probe.send(probe.connectPacket({ clientId: '' }));
+  for (const client of [polite, hasty, reader, probe]) await new Promise((resolve) => client.socket.end(resolve));
+  n1.resume();
+  assert.equal((await probe.take('connack')).reasonCode, 0);
+  await endsFor(owner, 0x8e);
+  await watcher.sees(['polite'], 'hello');
+  await watcher.sees(['hasty', 'reader'], 'offline');
+  assert.deepEqual(watcher.of('hasty'), ['hello', 'offline']);
+  await watcher.catchUp();
+  assert.equal(await (await mqttClient(n1)).publish('commands', 'open'), 0);
+  const back = await mqttClient(n1, { ...PERSISTENT, clientId: 'reader', clean: false });
+  assert.equal((await back.take('publish')).text, 'open');
 });
 
 story('a fleet connects, subscribes and publishes at once, and nobody is turned away', async () => {

@@ -5,6 +5,12 @@
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/subs.h"
 
+enum {
+    /* After so many, a client that still waits takes over whichever connection has its session. */
+    ATTEMPTS_MAX = 4,
+    WS_READ_AHEAD_MAX = 16 << 10 /* bytes of input in which a close frame is sought */
+};
+
 static void take_settings(struct mqtt_conn *c, const struct mqtt_connect *p)
 {
     char id[HUB_CLIENT_ID_MAX];
@@ -81,13 +87,11 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     return true;
 }
 
-static void attach(struct mqtt_conn *c, const struct mqtt_connect *p, struct dun_slice will)
+static void prepare_attach(struct mqtt_conn *c, const struct mqtt_connect *p, struct dun_slice will)
 {
     struct session *s = c->session;
-    struct mqtt_worker *w = mqtt_worker_of(s->hub);
-    struct dun_buf command = {0};
     struct session_entry e = {.type = SESSION_ATTACH,
-                              .worker = w->id,
+                              .worker = mqtt_worker_of(s->hub)->id,
                               .flags = p->clean ? SESSION_CLEAN : 0,
                               .expiry_s = c->expiry_s,
                               .delay_s = p->will_delay_s,
@@ -95,15 +99,10 @@ static void attach(struct mqtt_conn *c, const struct mqtt_connect *p, struct dun
                               .user = dun_blob_text(c->who.user),
                               .client = dun_blob_text(c->client),
                               .will = will};
-    /* If the client has just said goodbye here, its old will must be gone before this takes over. */
-    mqtt_worker_flush(w, false);
-    /* Its DISCONNECT may also be on its way through another worker. So only a second attempt takes over, which
-     * gives that one the time of a commit. */
     session_entry_write(&mqtt_work(c)->takeover, &e);
-    e.flags |= SESSION_IF_FREE;
-    session_entry_write(&command, &e);
+    c->has_will = p->has_will;
     c->awaits_session = true;
-    if (mqtt_conn_submit(c, 0, &command)) c->state = MQTT_ATTACHING;
+    c->state = MQTT_ATTACHING;
 }
 
 bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p)
@@ -112,9 +111,116 @@ bool mqtt_on_connect(struct mqtt_conn *c, const struct mqtt_connect *p)
     if (c->state == MQTT_NEW && !log_in(c, p)) return false;
     if (!mqtt_worker_listens(mqtt_worker_of(c->session->hub)) || !mqtt_conn_may_submit(c))
         return false;
-    if (!p->has_will || encode_will(c, &p->will, &will)) attach(c, p, dun_buf_view(&will));
+    if (!p->has_will || encode_will(c, &p->will, &will)) prepare_attach(c, p, dun_buf_view(&will));
     dun_buf_deinit(&will);
     return true;
+}
+
+/* ---- whether the client still waits ---- */
+
+/* What a client is owed. One that has hung up is owed the most that any of its packets asks for. */
+enum claim {
+    CLAIM_NOTHING,
+    CLAIM_FREE_SESSION, /* its packets run if that harms no session */
+    CLAIM_PUBLISH,      /* they run in any case, if necessary in a session of their own */
+    CLAIM_SESSION,      /* it still waits, or its DISCONNECT shows that it never meant to */
+    CLAIM_UNKNOWN       /* more input must be read first */
+};
+
+static enum claim claim_of_packet(const struct mqtt_conn *c, const struct mqtt_packet *p)
+{
+    if (p->type == MQTT_DISCONNECT) return CLAIM_SESSION;
+    if (p->type == MQTT_PINGREQ) return CLAIM_NOTHING;
+    if (p->type != MQTT_PUBLISH) return CLAIM_FREE_SESSION;
+    /* Only its own session can tell whether the client has repeated this one elsewhere. */
+    return p->publish.message.qos == 2 && c->expiry_s != 0 ? CLAIM_FREE_SESSION : CLAIM_PUBLISH;
+}
+
+static enum claim claim_of_packets(const struct mqtt_conn *c, struct dun_slice rest)
+{
+    enum claim most = CLAIM_NOTHING;
+    struct mqtt_packet p;
+    struct mqtt_problem problem;
+    for (size_t len; rest.len != 0 && mqtt_packet_len(rest, &len) == DUN_OK && len <= rest.len;
+         rest = dun_slice(rest.data + len, rest.len - len)) {
+        if (mqtt_decode(dun_slice(rest.data, len), c->version, &p, &problem) != DUN_OK) break;
+        enum claim claim = claim_of_packet(c, &p);
+        if (claim > most) most = claim;
+    }
+    return most;
+}
+
+/* Appends all packets that a WebSocket client has sent and that have not run. Returns true if a close frame
+ * follows them. @frames may begin within a frame. */
+static bool copy_ws_packets(const struct session *s, struct dun_slice frames, struct dun_buf *out)
+{
+    const struct session_message *m = &s->extra->message;
+    struct ws_frame f = {.opcode = WS_BINARY, .payload.len = m->frame_len - m->frame_at};
+    memcpy(f.mask, m->mask, sizeof f.mask);
+    dun_buf_slice(out, dun_buf_view(&s->extra->backlog));
+    dun_buf_slice(out, dun_buf_view(&s->extra->fragments));
+    for (size_t at = m->frame_at, header = 0; f.opcode != WS_CLOSE; at = 0) {
+        size_t n = f.payload.len < frames.len ? f.payload.len : frames.len;
+        if (n != 0 && f.opcode < WS_CLOSE) {
+            dun_buf_add(out, frames.data, n);
+            ws_mask(out->data + out->len - n, n, f.mask, at);
+        }
+        if (n == frames.len || ws_decode_header(frames.data + n, frames.len - n, WS_SERVER,
+                                                UINT32_MAX, &f, &header) != DUN_OK)
+            return false;
+        frames = dun_slice(frames.data + n + header, frames.len - n - header);
+    }
+    return true;
+}
+
+static enum claim find_claim(const struct mqtt_conn *c, struct dun_slice unread)
+{
+    struct session *s = c->session;
+    const struct hub_ops *ops = &s->hub->ops;
+    /* Such a client can harm nothing. It may be a probe, which ends its output and awaits the CONNACK. */
+    if (ops->has_hung_up == NULL || (c->is_assigned && !c->has_will)) return CLAIM_SESSION;
+    bool has_hung_up = ops->has_hung_up(s);
+    /* A browser hangs up with a close frame, and leaves the socket open. */
+    bool needs_input = has_hung_up || (c->over_ws && unread.len < WS_READ_AHEAD_MAX);
+    if (needs_input && ops->read_ahead(s)) return CLAIM_UNKNOWN;
+    struct dun_buf copy = {0};
+    if (c->over_ws) has_hung_up |= copy_ws_packets(s, unread, &copy);
+    enum claim claim = has_hung_up ? claim_of_packets(c, c->over_ws ? dun_buf_view(&copy) : unread)
+                                   : CLAIM_SESSION;
+    dun_buf_deinit(&copy);
+    return claim;
+}
+
+/* ---- from the ATTACH to the CONNACK ---- */
+
+static void submit_attach(struct mqtt_conn *c, enum claim claim)
+{
+    struct mqtt_work *w = c->work;
+    struct mp_reader in = mp_reader(dun_buf_view(&w->takeover));
+    struct dun_buf command = {0};
+    struct session_entry e;
+    struct hub_client self;
+    char id[HUB_CLIENT_ID_MAX];
+    (void)session_entry_read(&in, &e);
+    if (w->attempts == 0) {
+        /* If the client has just said goodbye here, its old will must be gone before this takes over. Its
+         * DISCONNECT may also be on its way through another worker, which gets the time of this commit. */
+        mqtt_worker_flush(mqtt_worker_of(c->session->hub), false);
+        e.flags |= SESSION_IF_FREE;
+    } else if (claim == CLAIM_PUBLISH) {
+        identity_tell(&c->who, id, &self);
+        e.client = self.id;
+        e.will = dun_slice("", 0);
+        e.expiry_s = c->expiry_s = 0;
+        c->is_expiry_cut = c->asked_expiry;
+    } else if (w->obstacle != SESSION_IN_USE && w->attempts < ATTEMPTS_MAX) {
+        e.type = SESSION_REPLACE;
+        e.conn = w->obstacle;
+    }
+    w->attempts++;
+    c->number = 0;
+    session_entry_write(&command, &e);
+    (void)mqtt_conn_submit(c, 0, &command);
 }
 
 static void accept_client(struct mqtt_conn *c)
@@ -138,18 +244,39 @@ static void accept_client(struct mqtt_conn *c)
     session_arm(s, session_now_s(s->hub) + 1);
 }
 
-/* The result of an ATTACH and the notices of its session may come in either order. */
-static void accept_if_ready(struct mqtt_conn *c)
+void mqtt_connect_advance(struct mqtt_conn *c, struct dun_slice unread)
 {
-    if (c->state == MQTT_ATTACHING && c->unanswered == 0 && !c->awaits_session) accept_client(c);
+    if (c->state != MQTT_ATTACHING || c->unanswered != 0) return;
+    bool is_attached = c->work == NULL || c->work->takeover.len == 0;
+    /* The result of an ATTACH and the notices of its session may come in either order. */
+    if (is_attached && c->awaits_session) return;
+    enum claim claim = find_claim(c, unread);
+    if (claim == CLAIM_UNKNOWN) return;
+    bool would_harm = !is_attached && c->work->attempts != 0;
+    if (claim < (would_harm ? CLAIM_PUBLISH : CLAIM_FREE_SESSION)) {
+        struct mqtt_problem problem = {MQTT_UNAVAILABLE,
+                                       "the client has hung up before its CONNACK"};
+        mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
+        mqtt_conn_close(c, problem);
+    } else if (is_attached) {
+        accept_client(c);
+    } else {
+        submit_attach(c, claim);
+    }
+}
+
+/* The protocol's input() advances at its end, because only then is it known what is unread. */
+static void advance_between_inputs(struct mqtt_conn *c)
+{
+    if (!c->session->in_input) mqtt_connect_advance(c, dun_buf_view(&c->session->extra->in));
 }
 
 void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r)
 {
     struct mqtt_problem problem;
-    if (r->err == DUN_OK && r->seq == SESSION_IN_USE) {
-        c->number = 0;
-        (void)mqtt_conn_submit(c, 0, &c->work->takeover);
+    if (r->err == DUN_OK && r->seq >= SESSION_IN_USE) {
+        c->work->obstacle = r->seq;
+        advance_between_inputs(c);
         return;
     }
     if (c->work != NULL) dun_buf_deinit(&c->work->takeover);
@@ -159,7 +286,7 @@ void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r)
         mqtt_conn_fail(c, r->err != DUN_OK ? r->err : DUN_E_TIMEOUT);
     else if (r->seq == SESSION_DONE)
         c->awaits_session = false;
-    accept_if_ready(c);
+    advance_between_inputs(c);
 }
 
 void mqtt_connect_restore(struct mqtt_conn *c, const struct session_entry *e)
@@ -176,5 +303,5 @@ void mqtt_connect_restore(struct mqtt_conn *c, const struct session_entry *e)
         session_entry_write(&command, &(struct session_entry){.type = SESSION_CLEAR});
         (void)mqtt_conn_submit(c, 0, &command);
     }
-    accept_if_ready(c);
+    advance_between_inputs(c);
 }
