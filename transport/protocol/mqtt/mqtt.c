@@ -195,6 +195,7 @@ static size_t input(struct session *s, uint8_t *data, size_t len)
     if (c->over_ws) run_backlog(s);
     size_t used =
         c->over_ws ? proto_ws_input(s, data, len, &reader) : run_packets(c, dun_slice(data, len));
+    mqtt_connect_advance(c, dun_slice(data + used, len - used));
     if (c->state == MQTT_CONNECTED && len != 0) c->heard_ms = s->hub->now_ms;
     if (s->phase != SESSION_OPEN) mqtt_conn_end(c);
     mqtt_conn_trim(c);
