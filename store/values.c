@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/deletion.h"
+#include "store/group.h"
 #include "store/pattern.h"
 #include "store/tree_index.h"
 
@@ -131,6 +132,14 @@ struct store_msg *store_value_of(const struct store_values *t, const struct stor
 {
     const struct store_value *v = find_value(t, c);
     return v == NULL ? NULL : v->msg;
+}
+
+struct store_msg *store_value_shown(const struct store_group *g, const struct store_channel *c)
+{
+    struct store_msg *m = store_value_of(&g->values, c);
+    return m == NULL || store_is_expired(m->time_ms, store_msg_lifetime_ms(m), store_group_now(g))
+               ? NULL
+               : m;
 }
 
 uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c)

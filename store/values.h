@@ -14,6 +14,8 @@
 #include "store/channel.h"
 #include "store/sessions/users.h"
 
+struct store_group;
+
 struct store_lane {
     struct store_lane *next;
     uint64_t ttl_ms; /* 0: for ever */
@@ -42,6 +44,9 @@ struct store_values {
 void store_values_deinit(struct store_values *t);
 /* Borrowed. NULL: @c has none. */
 struct store_msg *store_value_of(const struct store_values *t, const struct store_channel *c);
+/* As store_value_of(), for readers. An MQTT message may expire before the lifetime of its lane ends, because
+ * that one is rounded up. It is hidden from then on, but operations still see it. */
+struct store_msg *store_value_shown(const struct store_group *g, const struct store_channel *c);
 uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c);
 /* Depends on no local detail, because all peers must agree on whether a value grows. */
 uint64_t store_value_cost(size_t name_bytes, size_t payload_bytes);

@@ -205,7 +205,7 @@ static const struct store_channel *next_match(struct search *s, enum tree_measur
 static struct store_msg *newest_of(const struct store_group *g, const struct store_channel *c)
 {
     if (c->count != 0) return store_channel_at(c, c->count - 1);
-    struct store_msg *value = store_value_of(&g->values, c);
+    struct store_msg *value = store_value_shown(g, c);
     return value != NULL && value->seq == c->seq ? value : NULL;
 }
 
@@ -384,7 +384,7 @@ static struct store_msg *choose_for_round(struct search *s, const struct store_c
         *lost = newest == NULL;
         return newest;
     }
-    struct store_msg *value = store_value_of(&s->group->values, c);
+    struct store_msg *value = store_value_shown(s->group, c);
     if (value == NULL || value->seq <= w->range.after)
         return w->range.round == LOG_ROUND_CHANGES ? change_of(s, c, lost) : NULL;
     if (!rules_value_is_too_new(value->seq > w->range.last)) return value;

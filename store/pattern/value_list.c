@@ -46,7 +46,7 @@ static const struct store_msg *selected_value(const struct search *s, const stru
     struct dun_slice name = store_channel_name(c), text = s->list->text;
     if (!dun_slice_eq(store_namespace_of(name, true), store_namespace_of(text, true))) return NULL;
     if (s->list->selector == VALUES_BY_PATTERN && !pattern_matches(text, name)) return NULL;
-    if (!s->list->fed) return store_value_of(&s->group->values, c);
+    if (!s->list->fed) return store_value_shown(s->group, c);
     const struct store_msg *m = c->count == 0 ? NULL : store_channel_at(c, c->count - 1);
     return m == NULL || log_is_hole(m) || is_tombstone(m) ? NULL : m;
 }

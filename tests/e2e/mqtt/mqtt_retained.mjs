@@ -1,7 +1,8 @@
 // MQTT's retained messages, and the expiry of messages.
 import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
-import { startMqtt } from '../lib/mqtt.mjs';
+import { call, eventStream } from '../lib/http.mjs';
+import { channelOf, startMqtt } from '../lib/mqtt.mjs';
 import { conforms, messagesUntilNow, textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { sleep, until } from '../lib/wait.mjs';
 
@@ -126,6 +127,35 @@ conforms('a retained or waiting message expires, and the others lose the time th
   for (const { properties: { messageExpiryInterval: left } } of [waited, ...retained])
     assert.ok(left <= 998 && left >= 999 - (performance.now() - began) / 1000, `${left} s are left`);
   assert.deepEqual(await retainedFor(publisher, `${t}/brief`), []);
+});
+
+// The store keeps this value for 16 s.
+conforms('the API and web pages lose a retained message when it expires', null, '', async ({ t, connect }) => {
+  const [brief, all] = [channelOf(`${t}/brief`), channelOf(`${t}/#`)];
+  const device = await connect(n1);
+  const began = performance.now();
+  await device.publish(`${t}/brief`, '"brief"', { retain, properties: { messageExpiryInterval: 9 } });
+  await device.publish(`${t}/long`, '"long"', { retain, properties: { messageExpiryInterval: 1000 } });
+  const listed = async (peer, selector) => JSON.stringify(await call(peer, 'values', selector));
+  const streamed = async (peer, channel) => {
+    const stream = eventStream(`${peer.url}/events/${encodeURIComponent(channel)}`);
+    await until('a live message follows the values', 10_000, async () => {
+      await device.publish(`${t}/brief`, '"live"');
+      return stream.events.some((event) => event.data.includes('"live"'));
+    }).finally(() => stream.close());
+    return stream.events.map((event) => event.data).join();
+  };
+  const shown = async (data) => {
+    const texts = await Promise.all([n1, n2].flatMap((peer) => [
+      listed(peer, { channel: brief }), streamed(peer, brief), listed(peer, { pattern: all }), streamed(peer, all),
+    ]));
+    return texts.filter((text) => text.includes(data)).length;
+  };
+  await until('all readers show the value', 8000, async () => (await shown('"brief"')) === 8);
+  await until('no reader shows it', 20_000, async () => (await shown('"brief"')) === 0, { every: 250 });
+  const seconds = (performance.now() - began) / 1000;
+  assert.ok(seconds > 8.9 && seconds < 15, `it lasted ${seconds} s`);
+  assert.equal(await shown('"long"'), 4);
 });
 
 conforms('one wildcard gets all of 12,500 retained messages', null, 'MQTT-3.3.1-9', async ({ t, connect }) => {

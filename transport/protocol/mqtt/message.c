@@ -34,7 +34,7 @@ static void write_tags(struct dun_buf *b, const struct mqtt_message *m, uint64_t
     mqtt_write_forwarded(b, m->properties);
 }
 
-/* Each lifetime of values costs the store a list, so there are only a few. Delivery goes by the exact one. */
+/* Each lifetime of values costs the store a list, so there are only a few. Readers go by the exact one. */
 static uint64_t lifetime_ms(uint32_t expiry_s)
 {
     uint64_t seconds = 1;
