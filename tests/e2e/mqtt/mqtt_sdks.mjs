@@ -4,15 +4,20 @@
 // Each is a device that is given a TOPIC, a password and two peers. It connects to the first with a persistent session,
 // and subscribes to TOPIC/in only once. It publishes "online" to TOPIC/state at every connect, and its will there is
 // "offline". It echoes each message to TOPIC/out with the QoS that the first character names, and marks retained ones.
+//
+// Eclipse Tahu's Sparkplug client is here too, because its hosts rely on one order across their filters.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import mqtt from 'mqtt';
+import sparkplug from 'sparkplug-client';
 import { Browser, servePages } from '../lib/browser.mjs';
 import { full } from '../lib/env.mjs';
-import { mqttClient, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
+import { mqttClient, mqttUrl, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
 import { numbers, publishAll } from '../lib/mqtt_sessions.mjs';
 import { run, story } from '../lib/peers.mjs';
-import { until } from '../lib/wait.mjs';
+import { until, within } from '../lib/wait.mjs';
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 const built = here('../../../build/sdk');
@@ -87,6 +92,46 @@ story('MQTT.js in Chromium, with MQTT 3.1.1 and 5', async () => {
       return () => page.send('Page.close');
     });
   await browser.close();
+});
+
+story("a Sparkplug host with a filter for each kind of message gets an edge node's numbers in order", async (t) => {
+  const cluster = await startMqtt({ peers: 1, edges: 1 });
+  const KINDS = ['NBIRTH', 'NDATA', 'NDEATH', 'DBIRTH', 'DDATA', 'DDEATH'];
+  const reading = () => ({ timestamp: Date.now(), metrics: [{ name: 'bar', type: 'Int32', value: 7 }] });
+  for (const peer of cluster.all) {
+    const filters = KINDS.map((kind) => `spBv1.0/${peer.name}/${kind}/${kind[0] === 'N' ? 'press' : '+/+'}`);
+    const hosts = await Promise.all(cluster.all.flatMap((at) => [0, 1].map(async (qos) => {
+      const client = await mqtt.connectAsync(mqttUrl(at), { reconnectPeriod: 0 });
+      t.after(() => client.end(true));
+      const host = { name: `the host at ${at.name} with QoS ${qos}`, got: [] };
+      client.on('message', (topic, payload) => host.got.push([topic.split('/')[2], payload]));
+      await client.subscribeAsync(filters, { qos });
+      return host;
+    })));
+
+    const node = sparkplug.newClient({
+      serverUrl: mqttUrl(peer), username: '', password: '', groupId: peer.name, edgeNode: 'press', clientId: 'press',
+      keepalive: 60, publishDeath: true, mqttOptions: { reconnectPeriod: 0 },
+    });
+    await within('the edge node connects', 10_000, once(node, 'birth'));
+    const kinds = ['NBIRTH'];
+    node.publishNodeBirth(reading());
+    for (const i of numbers(100)) {
+      node.publishDeviceBirth(`valve${i}`, reading());
+      node.publishDeviceData(`valve${i}`, reading());
+      node.publishNodeData(reading());
+      node.publishDeviceDeath(`valve${i}`, { timestamp: Date.now() });
+      kinds.push('DBIRTH', 'DDATA', 'NDATA', 'DDEATH');
+    }
+    node.stop();
+
+    const expected = [...kinds.map((kind, i) => `${kind} ${i % 256}`), 'NDEATH'];
+    for (const { name, got } of hosts) {
+      await until(`${name} has all messages`, 30_000, () => got.length >= expected.length);
+      const seen = got.map(([kind, payload]) => (kind === 'NDEATH' ? kind : `${kind} ${node.decodePayload(payload).seq}`));
+      assert.deepEqual(seen, expected, `${name}, from the node at ${peer.name}`);
+    }
+  }
 });
 
 const program = (command, ...words) => (topic, peers) => {
