@@ -38,6 +38,7 @@ export const RULES = {
   'a publish was refused, and yet delivered': 'misled',
   'a persistent session missed an acknowledged message': 'lost',
   'an MQTT message first came after a later one': 'reordered',
+  'an MQTT connection went back to an earlier message': 'reordered',
   'a publish with QoS 2 was committed twice': 'duplicated',
   'a retained presence is wrong': 'misled',
 };

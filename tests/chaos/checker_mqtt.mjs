@@ -1,14 +1,17 @@
 // The checker's part for MQTT, whose clients see neither offsets nor epochs. checker.mjs has the rules and the counts.
-// (1) Every subscriber gets every acknowledged message. Repeats are allowed, but first deliveries are in order.
-// (2) A publish with QoS 2 is committed once. A packet identifier follows from the offset, so a second commit has another.
+// A `topic` here is the stem of all topics of one publisher, which numbers its messages across them.
+// (1) Every subscriber gets every acknowledged message. Repeats are allowed, but first deliveries are in order, whichever
+//     filters they match. Within a connection, repeats are in order too, unless the publisher's QoS 1 may have caused them.
+// (2) A publish with QoS 2 is committed once. A packet identifier follows from the offset and the filter, so a second
+//     commit has another.
 // (3) At the end, the retained presence of a connected device is "online", and that of a dead one "offline".
 // (4) If a majority loses its memory, (1) and (2) do not hold for the messages of that time, and the presence of a dead
 //     device may be gone. It must never be "online".
 export class MqttChecker {
   acked = []; // { topic, n, sentAt, during }
   deliveries = 0;
-  #streams = new Map(); // who, topic -> { who, topic, got, last, sentAt }
-  #packetIds = new Map(); // topic, n -> the packet identifiers of a message with QoS 2
+  #streams = new Map(); // who, topic -> { who, topic, got, last, sentAt, previous }
+  #packetIds = new Map(); // topic, n, filters -> the packet identifiers of a message with QoS 2
   #devices = new Map(); // who -> { ends, onlineAt }
   #retained = new Map(); // who -> state
   #losses = []; // { from, to }: when the messages were sent that a loss of memory excuses
@@ -43,14 +46,17 @@ export class MqttChecker {
     this.acked.push({ topic, n, sentAt, during: this.during() });
   }
 
-  delivered({ who, topic, n, sentAt, qos, packetId, gap }) {
+  delivered({ who, connection, filters, topic, n, sentAt, qos, packetId, gap }) {
     const stream = this.#streams.get(`${who} ${topic}`);
     const text = `${who} ${topic}: ${n}`;
+    const previous = stream.previous?.connection === connection ? stream.previous.n : 0;
     this.deliveries++;
     if (!this.#isExcused(sentAt)) {
       if (gap) this.problem('told of a gap, but nothing was lost', text);
       if (n < stream.last && !stream.got.has(n)) this.problem('an MQTT message first came after a later one', `${text} after ${stream.last}`);
-      if (qos === 2) this.#committed(`${topic}: ${n}`, packetId);
+      else if (qos === 2 && n < previous) this.problem('an MQTT connection went back to an earlier message', `${text} after ${previous}`);
+      if (qos === 2) this.#committed(`${topic}: ${n}, for ${filters} filters,`, packetId);
+      stream.previous = { connection, n };
     }
     stream.got.add(n);
     stream.last = Math.max(stream.last, n);

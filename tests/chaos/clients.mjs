@@ -6,7 +6,8 @@
 // slow {id, ms, failures}: an ack came late;
 // fault {text}; filled {}: see fill(); end {}: nothing new will be published, nor read. All carry t,
 // the machine's clock. MQTT's devices have their own: mqtt_ack {topic, n, sentAt, qos}; mqtt_got {the same, who,
-// packetId, gap}; mqtt_online {who, ends}; mqtt_retained {who, state}; mqtt_error {who, message}, only for the log.
+// connection, filters, packetId, gap}; mqtt_online {who, ends}; mqtt_retained {who, state}; mqtt_error {who, message},
+// only for the log.
 import { createInterface } from 'node:readline';
 import { dunlin } from '../e2e/lib/env.mjs';
 import { sleep } from '../e2e/lib/wait.mjs';
@@ -87,7 +88,7 @@ export class Clients extends Workers {
   #devices() {
     const { seed, store } = this.run.options;
     this.run.checker.mqtt.expect(TRAVELLERS, TRAVELLERS.map((who) => `load/${who}`));
-    return this.#worker('mqtt', 'mqtt', { travellers: TRAVELLERS, roamMs: ROAM_MS, seed, mayForget: store !== 'always' });
+    return this.#worker('mqtt', 'mqtt', { travellers: TRAVELLERS, roamMs: ROAM_MS, seed, mayForget: store !== 'always', splitsFilters: true });
   }
 
   /** The MQTT devices that stay at one peer die. home() brings new ones. */

@@ -74,7 +74,7 @@ function verdict(c) {
 function session({ mqtt }, numbers, more) {
   mqtt.expect(['b'], ['t']);
   for (const n of [1, 2, 3]) mqtt.ack({ topic: 't', n, sentAt: n });
-  for (const [i, n] of numbers.entries()) mqtt.delivered({ who: 'b', topic: 't', n, sentAt: n, qos: 2, packetId: n, ...more?.[i] });
+  for (const [i, n] of numbers.entries()) mqtt.delivered({ who: 'b', connection: i, filters: 1, topic: 't', n, sentAt: n, qos: 2, packetId: n, ...more?.[i] });
 }
 
 /** A device was online at the time 2, and must end as @ends. The cluster has retained @state. */
@@ -93,6 +93,8 @@ function forgot(c, from, to) {
 
 const MQTT_STORIES = [
   ['repeats are allowed', (c) => session(c, [1, 2, 1, 2, 3]), [0, 0, 0]],
+  ['but not out of order in one connection', (c) => session(c, [1, 2, 3, 2, 1], { 4: { connection: 3 } }), [0, 0, 1]],
+  ['unless the publisher may have repeated', (c) => session(c, [1, 2, 3, 2], { 3: { connection: 2, qos: 1 } }), [0, 0, 0]],
   ['a missing message is lost', (c) => session(c, [1, 3]), [1, 0, 0]],
   ['a session that got nothing lost all', (c) => session(c, []), [3, 0, 0]],
   ['a late first delivery is out of order', (c) => session(c, [1, 3, 2]), [0, 0, 1]],

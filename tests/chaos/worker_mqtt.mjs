@@ -1,5 +1,6 @@
 // Devices with an unchanged MQTT.js. Each has a retained will, and retains "online" whenever it has connected.
-// Travellers have persistent sessions, publish to a topic each, subscribe to all those topics, and change peers.
+// Travellers have persistent sessions, publish to three topics each, subscribe to all those topics, and change peers.
+// With task.splitsFilters, most of them have several filters, of which one matches each topic.
 // Mortals stay at one peer for one fault, and then vanish without a DISCONNECT.
 import { createRequire } from 'node:module';
 import { sleep } from '../e2e/lib/wait.mjs';
@@ -12,6 +13,8 @@ const PUBLISH_EVERY_MS = task.everyMs ?? 250;
 const WAITING_MAX = 4; // After a reconnect, MQTT.js repeats unacknowledged publishes one at a time.
 const LOOK_EVERY_MS = 200;
 const NOT_FOUND = 0x92; // A PUBCOMP may have this reason if its PUBREL was repeated.
+const LEAVES = ['a', 'b', 'c/d'];
+const SPLIT_FILTERS = [...task.travellers.map((who) => `load/${who}/a`), 'load/+/b', 'load/+/c/#'];
 const RETAINED = { qos: 1, retain: true };
 
 const chance = new Chance(task.seed);
@@ -41,6 +44,7 @@ function device(who, i, ends, options) {
 class Traveller {
   isUp = false;
   isSubscribed = false;
+  connection = 0;
   sent = 0;
   waiting = 0;
 
@@ -49,6 +53,7 @@ class Traveller {
     // Four travellers have all pairs of version and QoS. Any others stay longer, so that faults find them connected.
     this.qos = 1 + ((i >> 1) % 2);
     this.stayMs = task.roamMs.map((ms) => (i < 4 ? ms : 10 * ms));
+    this.filters = task.splitsFilters && i % 3 !== 0 ? SPLIT_FILTERS : ['load/#'];
     const client = device(this.who, i, 'online', { clean: false, properties: { sessionExpiryInterval: 7 * 86_400 } });
     this.client = client;
     client.on('connect', () => this.#arrive());
@@ -56,17 +61,19 @@ class Traveller {
       this.isUp = false;
       clearTimeout(this.timer);
     });
-    client.on('message', (topic, payload, { messageId, properties }) => {
+    client.on('message', (_, payload, { messageId, properties }) => {
       const gap = properties?.userProperties?.['dunlin-gap'] !== undefined;
-      say('mqtt_got', { who: this.who, topic, ...JSON.parse(payload), packetId: messageId, gap });
+      const { connection, filters } = this;
+      say('mqtt_got', { who, connection, filters: filters.length, ...JSON.parse(payload), packetId: messageId, gap });
     });
   }
 
   #arrive() {
     this.isUp = true;
+    this.connection++;
     // A cluster that has lost its latest writes may have the session without its subscription.
     if (!this.isSubscribed || task.mayForget)
-      this.client.subscribe('load/#', { qos: 1 }, (error) => (this.isSubscribed ||= !error));
+      this.client.subscribe(this.filters, { qos: 1 }, (error) => (this.isSubscribed ||= !error));
     this.timer = setTimeout(() => this.#leave(), chance.range(...this.stayMs));
   }
 
@@ -79,12 +86,11 @@ class Traveller {
 
   publish() {
     if (!this.isUp || this.waiting >= WAITING_MAX || !travellers.every((one) => one.isSubscribed)) return;
-    const topic = `load/${this.who}`;
-    const message = { n: ++this.sent, sentAt: now(), qos: this.qos };
+    const message = { topic: `load/${this.who}`, n: ++this.sent, sentAt: now(), qos: this.qos };
     this.waiting++;
-    this.client.publish(topic, JSON.stringify(message), { qos: this.qos }, (error) => {
+    this.client.publish(`${message.topic}/${LEAVES[message.n % LEAVES.length]}`, JSON.stringify(message), { qos: this.qos }, (error) => {
       this.waiting--;
-      if (!error || error.code === NOT_FOUND) say('mqtt_ack', { topic, ...message });
+      if (!error || error.code === NOT_FOUND) say('mqtt_ack', message);
       else say('mqtt_error', { who: this.who, message: `publish ${message.n}: ${error.message}` });
     });
   }
