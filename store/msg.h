@@ -12,9 +12,9 @@
  * learn of that before they get a later one. A notice has no payload, and its seq is 0. */
 enum store_msg_kind {
     STORE_MSG_PUBLISHED,
-    STORE_MSG_JUMPED, /* the channel goes on after prev_seq in epoch */
-    STORE_MSG_PASSED, /* in a tree, it had no message after prev_seq, up to passed_seq */
-    STORE_MSG_MISSED, /* messages with skip_history may be missing */
+    STORE_MSG_JUMPED,    /* the channel goes on after prev_seq in epoch */
+    STORE_MSG_PASSED,    /* in a tree, it had no message after prev_seq, up to passed_seq */
+    STORE_MSG_MISSED,    /* messages with skip_history may be missing */
     STORE_MSG_WATERMARK, /* the channel's tree has the watermark passed_seq in epoch; see cache.h */
     STORE_MSG_LAG        /* store_position.lags of the channel has changed */
 };

@@ -6,7 +6,7 @@
  * (3) Its stamp is the slot's lease when its member got it. An entry with an earlier lease was written
  *     before the member knew of it, and so says nothing about it.
  * (4) A delivery that an entry does not list counts as acknowledged. A later entry may overtake the return of
- *     a slot, so a member must go on listing what it has given up, until it gets that slot again. */
+ *     a slot, so a member must go on listing what it has given up, until the return is committed. */
 #ifndef DUN_STORE_SESSIONS_PENDING_H
 #define DUN_STORE_SESSIONS_PENDING_H
 

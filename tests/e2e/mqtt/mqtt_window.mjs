@@ -1,7 +1,6 @@
 // What an MQTT client has not acknowledged: how much that may be, what comes again, and who gets it in a share.
 import assert from 'node:assert/strict';
-import { useDirectory } from '../lib/disk.mjs';
-import { planMqtt, startMqtt } from '../lib/mqtt.mjs';
+import { startMqtt } from '../lib/mqtt.mjs';
 import { kept, numbers, pubacksOf, publishAll, textsOf } from '../lib/mqtt_sessions.mjs';
 import { conforms, messagesUntilNow } from '../lib/mqtt_statements.mjs';
 import { until } from '../lib/wait.mjs';
@@ -115,28 +114,20 @@ conforms('a slow member leaves most of the work to a quick one, and gets work ag
   assert.deepEqual(textsOfAll([slow, quick]), numbers(count));
 });
 
-conforms('the pings of idle devices write nothing', '', null, async ({ t, connect }) => {
-  const cluster = await planMqtt({ peers: 1, config: { client: { insecure: true }, workers: 1 } });
+conforms('the pings of idle devices commit nothing', '', null, async ({ t, connect }) => {
+  const cluster = await startMqtt({ peers: 1 });
   const [peer] = cluster.peers;
-  const voter = cluster.hidden ?? peer;
-  useDirectory(voter, 'always');
-  await cluster.start();
-  const written = async () => Number(/^dunlin_disk_written_bytes_total (\d+)/m.exec(await voter.metrics())[1]);
-  const devices = await Promise.all(numbers(50).map((name) => connect(peer, kept(`${t}-${name}`))));
-  for (const device of devices) await device.subscribe(numbers(20).map((name) => `${device.clientId}/${name}`), { qos: 1 });
-  /** Returns the bytes of a round. A DISCONNECT commits all that its worker has queued. */
-  async function round() {
-    const before = await written();
-    const publisher = await connect(peer, kept(t));
+  const committed = async () => Number(/^dunlin_ops_committed_total (\d+)/m.exec(await (cluster.hidden ?? peer).metrics())[1]);
+  const publisher = await connect(peer);
+  const devices = await Promise.all(numbers(20).map((name) => connect(peer, kept(`${t}-${name}`))));
+  for (const device of devices) await device.subscribe(`${device.clientId}/+`, { qos: 1 });
+  // The rounds span more than the second after which a peer saves positions.
+  let [quiet, before] = [0, 0];
+  await until('ten rounds in a row commit only their publish', 20_000, async () => {
     await publisher.publish('elsewhere', 'moves the offsets on');
     await Promise.all(devices.map((device) => device.ping()));
-    await publisher.disconnect();
-    return (await written()) - before;
-  }
-  // The subscriptions may still be saving that they have had their retained messages.
-  let quiet = 0;
-  await until('ten rounds in a row write less than a byte for each filter', 20_000, async () => {
-    quiet = (await round()) < 1000 ? quiet + 1 : 0;
+    const now = await committed();
+    [quiet, before] = [now === before + 1 ? quiet + 1 : 0, now];
     return quiet === 10;
-  }, { every: 150 });
+  }, { every: 200 });
 });

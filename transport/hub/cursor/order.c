@@ -1,10 +1,9 @@
-/* transport/hub/cursor/order.c: see the header. */
+/* transport/hub/cursor/order.c: the watermark; see the header. pump.c has the functions for cursors. */
 #include "transport/hub/cursor/order.h"
 
 #include "store/cache.h"
 #include "store/pattern.h"
 #include "transport/hub/cursor/cursor.h"
-#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 
 void order_wait(struct hub *h, struct order_waiter *w, uint64_t offset)
@@ -60,18 +59,4 @@ void order_advance(struct hub *h, struct store_msg *const *msgs, uint32_t count)
         set_watermark(h, is_notice ? m->passed_seq : m->seq);
         return;
     }
-}
-
-void order_lag(struct sub *sub)
-{
-    sub_fall_behind(sub);
-}
-
-bool order_lags(const struct sub *sub)
-{
-    struct log_query q = sub_query(sub);
-    struct log_span span = {0};
-    if (!sub->owner->hub->sources.relays_trees) return false;
-    (void)hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span);
-    return span.pos.lags;
 }

@@ -5,6 +5,7 @@
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/send.h"
+#include "transport/hub/log/log.h"
 
 enum { WALK_BUDGET = 2048 /* the work of walks through trees in one call of hub_pump() */ };
 
@@ -83,6 +84,20 @@ static uint32_t serve(struct session *s, uint32_t budget)
         behind = can_catch_up(sub);
     if (behind) hub_lag(s);
     return budget;
+}
+
+void order_lag(struct sub *sub)
+{
+    sub_fall_behind(sub);
+}
+
+bool order_lags(const struct sub *sub)
+{
+    struct log_query q = sub_query(sub);
+    struct log_span span = {0};
+    if (!sub->owner->hub->sources.relays_trees) return false;
+    (void)hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span);
+    return span.pos.lags;
 }
 
 bool order_can_catch_up(const struct sub *sub)

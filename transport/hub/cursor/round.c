@@ -389,7 +389,10 @@ enum round_start round_start_of(const struct sub *sub)
     const struct round *r = round_of(sub);
     DUN_ASSERT(r != NULL && sub_is_placing(sub));
     if (r->loss != HUB_GAP_NONE) return ROUND_FAILED;
-    return r->pager.held != NULL ? ROUND_HAS_VALUES : r->more ? ROUND_FAILED : ROUND_EMPTY;
+    if (r->pager.held != NULL) return ROUND_HAS_VALUES;
+    if (r->more) return ROUND_FAILED;
+    /* The protocol must learn of the replaced values, even if there are no others. */
+    return sub_is_ordered(sub) && r->owed > r->top ? ROUND_HAS_VALUES : ROUND_EMPTY;
 }
 
 /* ---- sending a round ---- */

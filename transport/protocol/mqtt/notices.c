@@ -142,7 +142,12 @@ static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
     struct mp_reader in = mp_reader(dun_buf_view(&done));
     for (struct session_entry e; session_entry_read(&in, &e);) {
         struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e.conn), struct mqtt_conn, node);
-        if (e.type == SESSION_DETACH && c != NULL) mqtt_conn_close(c, (struct mqtt_problem){0});
+        if (c == NULL) continue;
+        if (e.type == SESSION_DETACH)
+            mqtt_conn_close(c, (struct mqtt_problem){0});
+        else if (e.type == SESSION_SAVE_OFFERED && (e.flags & SESSION_RETURNS) != 0 &&
+                 c->state == MQTT_CONNECTED)
+            mqtt_sub_move_slot(c, &e);
     }
     dun_buf_deinit(&done);
 }

@@ -37,6 +37,7 @@ void mqtt_position_destroy(struct mqtt_position *p)
         DUN_CONTAINER(dun_list_pop(&p->sent), struct mqtt_sent, in_position)->position = NULL;
     dun_list_remove(&p->in_unsaved);
     dun_buf_deinit(&p->repeats);
+    dun_buf_deinit(&p->given_up);
     dun_free(p);
 }
 
@@ -116,17 +117,58 @@ static bool is_value(const struct mqtt_position *p, struct session_delivery d)
     return d.is_value;
 }
 
-static bool is_of_free_slot(const struct mqtt_position *p, struct session_delivery d)
-{
-    return p->slots[session_slot_of(d.offset)].state == MQTT_SLOT_FREE;
-}
-
 bool mqtt_position_end_round(struct mqtt_position *p)
 {
     bool is_open = drop_repeats(p, is_value) || !p->repeats_some_values;
     p->repeats_values = p->repeats_some_values = false;
     mqtt_position_touch(p);
     return is_open;
+}
+
+/* ---- what a member gives up with a slot ---- */
+
+struct given_up {
+    uint64_t offset, lease;
+};
+
+static size_t given_up_count(const struct mqtt_position *p)
+{
+    return p->given_up.len / sizeof(struct given_up);
+}
+
+static struct given_up *given_up_of(const struct mqtt_position *p)
+{
+    return (struct given_up *)(void *)p->given_up.data;
+}
+
+static void give_up_repeats(struct mqtt_position *p)
+{
+    size_t count = repeat_count(p), kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct session_delivery d = repeats_of(p)[i];
+        const struct mqtt_slot *slot = &p->slots[session_slot_of(d.offset)];
+        if (slot->state != MQTT_SLOT_FREE)
+            repeats_of(p)[kept++] = d;
+        else if (rules_given_up_stays_listed())
+            dun_buf_add(&p->given_up, &(struct given_up){d.offset, slot->lease},
+                        sizeof(struct given_up));
+    }
+    p->repeats.len = kept * sizeof(struct session_delivery);
+    if (kept == 0) dun_buf_deinit(&p->repeats);
+}
+
+void mqtt_position_returned(struct mqtt_position *p, const struct session_entry *e)
+{
+    size_t count = given_up_count(p), kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct given_up g = given_up_of(p)[i];
+        if (session_slot_of(g.offset) != e->slot || g.lease > e->lease)
+            given_up_of(p)[kept++] = g;
+        else if (p->slots[e->slot].lease != g.lease)
+            note_change(p, g.offset); /* It may have come back, and been acknowledged. */
+    }
+    p->given_up.len = kept * sizeof(struct given_up);
+    if (kept == 0) dun_buf_deinit(&p->given_up);
 }
 
 /* ---- saving ---- */
@@ -192,6 +234,10 @@ static size_t list_windows(const struct mqtt_position *p, struct dun_buf *window
         if (p->is_shared) d.packet_id = 0;
         session_delivery_write(&windows[p->is_shared ? session_slot_of(d.offset) : 0], d);
     }
+    for (size_t i = 0; i < given_up_count(p); i++) {
+        struct session_delivery d = {.offset = given_up_of(p)[i].offset};
+        session_delivery_write(&windows[session_slot_of(d.offset)], d);
+    }
     return count;
 }
 
@@ -232,7 +278,7 @@ static void save_slots(struct mqtt_position *p, bool leaves, struct dun_buf *com
         if (returns) slot->state = MQTT_SLOT_FREE;
         dun_buf_deinit(&windows[i]);
     }
-    (void)drop_repeats(p, is_of_free_slot);
+    give_up_repeats(p);
 }
 
 void mqtt_position_save(struct mqtt_position *p, bool leaves, struct dun_buf *commands)

@@ -60,6 +60,8 @@ struct mqtt_position {
     /* Of struct session_delivery, by offset: what an earlier connection or another member has left
      * unacknowledged, and is yet to be sent here. */
     struct dun_buf repeats;
+    /* The repeats of slots that it has returned. Its saves list them until the return is committed. */
+    struct dun_buf given_up;
     struct mqtt_sub *sub;
     struct session *session;
     uint64_t conn, saved;
@@ -128,6 +130,8 @@ bool mqtt_position_end_round(struct mqtt_position *p);
 bool mqtt_position_adopt(struct mqtt_position *p, const struct session_entry *e);
 bool mqtt_position_borrow(struct mqtt_position *p, const struct session_entry *e);
 void mqtt_position_recall(struct mqtt_position *p, const struct session_entry *e);
+void mqtt_position_returned(struct mqtt_position *p,
+                            const struct session_entry *e); /* @e is committed */
 void mqtt_position_set_busy(struct mqtt_position *p, bool is_busy);
 
 static inline bool mqtt_position_is_busy(const struct mqtt_position *p)

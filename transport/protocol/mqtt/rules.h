@@ -14,6 +14,7 @@ enum mqtt_mutation {
     MUTATION_NO_WATERMARK,
     MUTATION_REPEATS_ALL,
     MUTATION_VALUES_LEFT_OUT,
+    MUTATION_GIVEN_UP_ONCE,
     MQTT_MUTATION_END
 };
 
@@ -63,6 +64,12 @@ static inline bool rules_resume_skips_acknowledged(void)
 static inline bool rules_replaced_values_follow(void)
 {
     return !DUN_MUTATE(MUTATION_VALUES_LEFT_OUT);
+}
+
+/* The store takes a delivery that a save does not list for acknowledged, and saves may overtake each other. */
+static inline bool rules_given_up_stays_listed(void)
+{
+    return !DUN_MUTATE(MUTATION_GIVEN_UP_ONCE);
 }
 
 #endif

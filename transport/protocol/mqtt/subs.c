@@ -353,7 +353,9 @@ void mqtt_sub_move_slot(struct mqtt_conn *c, const struct session_entry *e)
     DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
         if (!mqtt_sub_is_shared(ms)) return;
         if (ms->position->id != e->id) continue;
-        if (e->type == SESSION_RECALLED) {
+        if (e->type == SESSION_SAVE_OFFERED) {
+            mqtt_position_returned(ms->position, e);
+        } else if (e->type == SESSION_RECALLED) {
             mqtt_position_recall(ms->position, e);
             mqtt_order_wake(ms); /* Its next message may have gone with the slot. */
         } else if ((e->type == SESSION_LENT ? mqtt_position_borrow

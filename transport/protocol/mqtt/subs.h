@@ -48,8 +48,8 @@ void mqtt_subs_deinit(struct mqtt_conn *c);
 void mqtt_sub_restore(struct mqtt_conn *c, const struct session_entry *e);
 void mqtt_sub_restore_window(struct mqtt_conn *c, const struct session_entry *e);
 bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e);
-void mqtt_sub_move_slot(struct mqtt_conn *c,
-                        const struct session_entry *e); /* LENT, RECALLED or ADOPTED */
+/* Takes the notice LENT, RECALLED or ADOPTED, or a committed SAVE_OFFERED that returns a slot. */
+void mqtt_sub_move_slot(struct mqtt_conn *c, const struct session_entry *e);
 
 /* The functions of struct protocol. */
 void mqtt_sub_started(struct session *s, struct sub *cursor, const struct sub_start *st);

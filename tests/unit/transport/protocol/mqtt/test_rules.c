@@ -15,8 +15,6 @@ int dun_mutation;
 #define CONNECT "10 ('MQTT' 04 00 0000 'lamp')" /* 3.1.1, with a persistent session */
 #define SUBSCRIBE "82 (0001 'a' 01)"
 
-enum { HISTORY_SIZE = 100 };
-
 static struct fx *f;
 static struct fx_client *clients[3];
 static size_t client_count;
@@ -201,34 +199,100 @@ static void only_what_is_unacknowledged_comes_again(void **state)
     assert_int_equal(c->got.len, 0);
 }
 
-/* The topic has one letter, and so has the payload. */
-static void retain(struct fx_client *c, uint8_t topic, uint8_t payload)
+/* Takes a message to 'a' whose payload is one letter, and acknowledges it. Returns false if none has come. */
+static bool take_letter(struct fx_client *c, uint8_t *payload)
 {
-    fx_feed(c, (uint8_t[]){0x33, 6, 0, 1, topic, 0, 1, payload}, 8);
+    uint8_t packet[8];
+    if (c->got.len == 0) return false;
+    memcpy(packet, c->got.data, sizeof packet);
+    dun_buf_drop_front(&c->got, sizeof packet);
+    *payload = packet[7];
+    acknowledge(c, (unsigned)packet[5] << 8 | packet[6]);
+    return true;
+}
+
+static void retain(struct fx_client *c, const char *publish)
+{
+    say(c, publish);
     run(true);
     expect(c, "40 (0001)");
 }
 
 static void a_value_that_changes_in_a_round_arrives(void **state)
 {
-    enum { LAST = 'A' + MQTT_WINDOW_MIN, PACKET = 8, TOPIC_AT = 4 };
-    uint8_t newest = 0;
+    struct store_result r;
+    bool has_value = false;
     (void)state;
     struct fx_client *sensor = connect_lamp("10 ('MQTT' 04 02 0000 'sensor')", "20 (00 00)");
-    for (uint8_t topic = 'A'; topic <= LAST; topic++)
-        retain(sensor, topic, '1');
-    struct fx_client *c = connect_lamp("10 ('MQTT' 04 02 0000 'panel')" "82 (0001 '+' 01)", "20 (00 00)");
-    expect(c, "90 (0001 01)");
-    retain(sensor, LAST, '2');
-    fx_publish_many(f, "@t:other/topic", 1, HISTORY_SIZE);
+    struct fx_client *c = connect_lamp("10 ('MQTT' 04 02 0000 'panel')", "20 (00 00)");
+    retain(sensor, "33 ('a' 0001 31)");
+    /* The round's top is this barrier. Before it is answered, the value is replaced and leaves the history. */
+    f->options.replicated = true;
+    say(c, SUBSCRIBE);
+    run(false);
+    uint64_t barrier = f->cookies[0];
+    store_msg_unref(fx_apply(f, f->ops[0], &r));
+    fx_drop_requests(f);
+    retain(sensor, "33 ('a' 0001 32)");
+    f->wall_ms += 60000; /* The history of a tree spares young messages. */
+    for (int i = 0; i < 1000; i++)
+        store_msg_unref(fx_log(f, "@t:a", "3"));
+    fx_publish(f, "@t:a", "3");
+    hub_replied(&f->hub, &(struct node_reply){.cookie = barrier, .tree_head = r.tree_head});
+    run(true);
 
-    for (; c->got.len != 0; run(true)) {
-        const uint8_t *packet = c->got.data;
-        if (packet[TOPIC_AT] == LAST) newest = packet[PACKET - 1];
-        acknowledge(c, (unsigned)packet[TOPIC_AT + 1] << 8 | packet[TOPIC_AT + 2]);
-        dun_buf_drop_front(&c->got, PACKET);
-    }
-    assert_int_equal(newest, '2');
+    expect(c, "90 (0001 01)");
+    for (uint8_t payload; take_letter(c, &payload); run(true))
+        has_value |= payload == '2';
+    assert_true(has_value);
+}
+
+static struct fx_client *member(const char *connect)
+{
+    struct fx_client *c = connect_lamp(connect, "20 (00 00)");
+    say(c, "82 (0001 '$share/g/a' 01)");
+    return c;
+}
+
+static void a_save_may_overtake_the_return_of_a_slot(void **state)
+{
+    static const char *const other = "10 ('MQTT' 04 02 0000 'other')";
+    bool seen[2 * SESSION_SLOTS] = {0};
+    uint8_t got;
+    (void)state;
+    struct fx_client *c = member(other);
+    run(true);
+    for (size_t i = 0; i < DUN_COUNT(seen); i++)
+        fx_publish(f, "@t:a", (char[]){(char)('0' + i), 0});
+    /* The first member becomes busy, so each ends up with one message of every slot. */
+    struct fx_client *full = member("10 ('MQTT' 04 02 0000 'full')");
+    run(true);
+    fx_time(f, 2000);
+    run(true);
+    expect(full, "90 (0001 01)");
+    /* The member with the full window adopts what this one leaves, and has to give it up again. */
+    say(c, "e0 00");
+    run(true);
+    c = member(other);
+    run(false);
+    fx_commit(f);
+    run(false);
+    uint32_t with_return = f->submit_count - 1;
+    while (take_letter(full, &got))
+        seen[got - '0'] = true;
+    fx_time(f, 1000);
+    run(false);
+    assert_true(f->submit_count > with_return + 1);
+    struct dun_blob *op = f->ops[with_return];
+    f->ops[with_return] = f->ops[f->submit_count - 1];
+    f->ops[f->submit_count - 1] = op;
+    run(true);
+
+    expect(c, "90 (0001 01)");
+    for (; take_letter(full, &got) || take_letter(c, &got); run(true))
+        seen[got - '0'] = true;
+    for (size_t i = 0; i < DUN_COUNT(seen); i++)
+        assert_true(seen[i]);
 }
 
 static void a_subscription_begins_at_its_read_barrier(void **state)
@@ -255,7 +319,7 @@ static int set_up(void **state)
     (void)state;
     static const struct hub_namespace namespaces[] = {
         {.store = {.name = "", .history_size = 1000, .history_ttl_ms = 300000}},
-        {.store = {.name = "@t", .history_size = HISTORY_SIZE, .history_ttl_ms = 300000}}};
+        {.store = {.name = "@t", .history_size = 1000, .history_ttl_ms = 300000}}};
     const struct store_namespace kept[] = {hub_namespace_store(&namespaces[0]),
                                            hub_namespace_store(&namespaces[1])};
     f = fx_create();
@@ -289,6 +353,7 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_cursor_does_not_run_ahead_of_its_worker, set_up, tear_down),
     cmocka_unit_test_setup_teardown(only_what_is_unacknowledged_comes_again, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_value_that_changes_in_a_round_arrives, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_save_may_overtake_the_return_of_a_slot, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_subscription_begins_at_its_read_barrier, set_up, tear_down)};
 
 static bool story_finds_its_mutation(size_t index)
