@@ -16,11 +16,24 @@ tools_first() {
     return $status
 }
 
+# The judge of e2e/mqtt_judge. conda-forge has a newer Mosquitto than Debian 12, whose package is the fallback.
+tools_mosquitto() {
+    local prefix=$PWD/build/tools/mosquitto
+    [[ ! -x $prefix/sbin/mosquitto ]] || return 0
+    if command -v micromamba >/dev/null; then
+        micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge \
+            'mosquitto>=2.0.20,<2.1' </dev/null && return 0
+        echo "micromamba could not install Mosquitto, so the tests use the system's." >&2
+    fi
+    PATH=$PATH:/usr/sbin command -v mosquitto >/dev/null || (packages_ensure mosquitto)
+}
+
 # With --mqtt, it also gets the clients of MQTT that only the full run needs.
 tools_all() {
     local status=0
     tools_first || status=1
     scripts/kafka fetch 3.9.2 || status=1
+    tools_mosquitto || status=1
     tests/e2e/sdk/build "$@" || status=1
     return $status
 }

@@ -1,0 +1,56 @@
+// Every difference between Dunlin and Mosquitto that mqtt_judge.mjs tolerates. Nothing else may differ.
+// The `rank` of a message is the moment of its publish, or of the SUBSCRIBE that made it come as a retained one.
+
+const FIRST_WINDOW = 32;
+
+/** Differences in what a client gets. */
+export const tolerated = {
+  /** The copies for overlapping filters come in any order, and so do the retained messages of one SUBSCRIBE. */
+  anyOrder: (one, other) => one.rank === other.rank,
+
+  /** A retained message that is replaced before its turn is left out. Its replacement is expected like any message. */
+  replacedValue: (message, world) => message.round !== undefined && world.changedSince(message.topic, message.resumedAt ?? message.rank),
+
+  /** Mosquitto lets QoS 0 pass a full window at once. In Dunlin it keeps its place at first, */
+  qos0Waits: (waiting, earlier) => waiting.qos === 0 && earlier.qos > 0 && earlier.rank < waiting.rank,
+  /** and passes after a second. */
+  qos0Passes: (passing, waiting, reader) => passing.qos === 0 && waiting.qos > 0 && reader.mayHaveBeenFull,
+  /** If the connection ends while it waits, it belongs to the absence. */
+  qos0OfAbsence: (message, reader) => message.qos === 0 && reader.isFull,
+
+  /** A connection that breaks inside the retained messages of a SUBSCRIBE gets all of them again when it resumes.
+   *  With a full window, a client cannot tell whether the last of them has ended the round. */
+  brokenRound: (round, { unsent, lastRank, isFull }) => unsent.some((message) => message.round === round) || (isFull && lastRank === round.rank),
+
+  /** An unacknowledged message is not repeated if its subscription has ended, or now has QoS 0. */
+  endedSubscription: (newQos) => newQos === undefined || newQos === 0,
+
+  /** With No Local, Mosquitto still sends a client its own retained messages. Dunlin follows the standard. */
+  ownValue: (origin, who, noLocal) => noLocal && origin.who === who,
+
+  /** A client's own will falls between two of its connections. With QoS 0, either broker may send it or not. */
+  ownWill: (message, origin, who) => message.qos === 0 && Boolean(origin?.isWill) && origin.who === who,
+
+  /** Packet identifiers differ, and DUP may be set on a new message. So only these fields are compared. */
+  comparedFields: ({ topic, text, size, qos, retain, identifier }) => `${topic} ${text} ${size} ${qos} ${retain} ${identifier}`,
+
+  /** Without a Receive Maximum, Dunlin's window begins small. The judge does not wait for it to grow. */
+  window: (receiveMaximum) => receiveMaximum ?? FIRST_WINDOW,
+};
+
+/** Differences that the judge steers around, because all that follows them would differ too. */
+export const avoided = {
+  /** Dunlin grants a persistent session QoS 1 at most, so Mosquitto is asked for no more. */
+  askedQos: (qos, isPersistent, broker) => (broker.isMosquitto && isPersistent ? Math.min(qos, 1) : qos),
+
+  /** Dunlin passes a QoS 2 message on at its PUBLISH, and Mosquitto at its PUBREL. So no lower QoS follows it in one write. */
+  endsWrite: (message, next) => message.qos === 2 && next.qos < 2,
+
+  /** Mosquitto fixes a message's QoS and identifier when it queues it, and still sends it after an UNSUBSCRIBE. Dunlin
+   *  goes by the subscription when it sends. So a client reads all that waits before it changes or ends one. */
+  changesSubscription: (old, next) => old !== undefined && (next === undefined || old.qos !== next.qos || old.identifier !== next.identifier),
+
+  /** Mosquitto drops the will of a connection whose persistent session is taken over, against the standard. So there
+   *  the old connection breaks first. */
+  dropsWillAtTakeover: (broker, resumes) => broker.isMosquitto && resumes,
+};
