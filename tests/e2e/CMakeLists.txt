@@ -32,7 +32,7 @@ add_dependencies(first_tier false_disk)
 # Each test in protocol/ is also NAME_at_edge, in which all its peers are edges, and so are these:
 set(also_at_edge abuse busy_peer current_reads limits namespaces reload reload_states)
 list(APPEND also_at_edge mqtt_clients mqtt_connections mqtt_logins mqtt_malformed mqtt_messages mqtt_retained
-                         mqtt_sessions mqtt_shares mqtt_state mqtt_transports mqtt_backlogs)
+                         mqtt_order mqtt_sessions mqtt_shares mqtt_state mqtt_transports mqtt_backlogs mqtt_window)
 # These test what a peer does before it looks at a channel, or only the client's side. Its role plays no part.
 set(not_at_edge app_publishers
                 backend_servers certificates example_pages examples key_sets ktls providers standards
@@ -195,6 +195,8 @@ dun_e2e_test(mqtt_connections 200 GATE asan FULL tsan)
 dun_e2e_test(mqtt_malformed 200 GATE asan)
 dun_e2e_test(mqtt_messages 200 FULL asan tsan)
 dun_e2e_test(mqtt_retained 200 FULL asan tsan)
+dun_e2e_test(mqtt_order 300 GATE asan FULL tsan)
+dun_e2e_test(mqtt_window 300 FULL asan tsan)
 dun_e2e_test(mqtt_sessions 300 FULL asan tsan)
 dun_e2e_test(mqtt_shares 200 FULL asan tsan)
 dun_e2e_test(mqtt_backlogs 1800 LOAD 2 MEASURES FULL asan)
