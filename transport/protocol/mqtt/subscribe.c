@@ -66,13 +66,23 @@ static struct mqtt_request *add_request(struct mqtt_conn *c, const struct mqtt_p
     return r;
 }
 
+static void write_commands(struct mqtt_request *r)
+{
+    bool repeats_values = false;
+    for (const struct mqtt_outcome *o = r->at; o < r->at + r->count; o++) {
+        if (o->sub != NULL && o->sub->position != NULL)
+            mqtt_position_subscribe(o->sub->position, &r->commands);
+        repeats_values |= o->repeats_values;
+    }
+    /* No cursor is placed, so this command without effect makes a peer that lags catch up first. */
+    if (repeats_values && r->commands.len == 0)
+        session_entry_write(&r->commands, &(struct session_entry){.type = SESSION_SAVE});
+}
+
 /* Returns false if @r has to wait for room. */
 static bool submit_request(struct mqtt_conn *c, struct mqtt_request *r)
 {
-    for (const struct mqtt_outcome *o = r->at; r->state == MQTT_REQUEST_NEW && o < r->at + r->count;
-         o++)
-        if (o->sub != NULL && o->sub->position != NULL)
-            mqtt_position_subscribe(o->sub->position, &r->commands);
+    if (r->state == MQTT_REQUEST_NEW) write_commands(r);
     r->state = r->commands.len == 0 ? MQTT_REQUEST_DONE : MQTT_REQUEST_WRITTEN;
     if (r->state == MQTT_REQUEST_DONE) return true;
     if (!mqtt_conn_may_submit(c)) return false;

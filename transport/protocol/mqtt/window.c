@@ -4,9 +4,11 @@
 #include "transport/protocol/mqtt/order.h"
 
 enum {
-    GROWTH =
-        4, /* The window holds so many seconds of work, and grows so many times in a stalled second. */
-    PATIENCE_MS = 1000
+    /* The window holds so many seconds of work, and grows so many times in a stalled second. */
+    GROWTH = 4,
+    PATIENCE_MS = 1000,
+    /* The next identifiers may belong to messages that are yet to be repeated. This stride reaches all. */
+    ID_STRIDE = 25033
 };
 
 /* The ids of connections are random, so two of them hardly lie within 65,535 of each other. */
@@ -28,7 +30,7 @@ static struct mqtt_sent *find_sent(const struct mqtt_conn *c, uint16_t id)
 struct mqtt_sent *mqtt_window_add(struct mqtt_conn *c, uint16_t id, uint8_t qos)
 {
     while (find_sent(c, id) != NULL)
-        id = (uint16_t)(id % UINT16_MAX + 1);
+        id = (uint16_t)((id - 1 + ID_STRIDE) % UINT16_MAX + 1);
     struct mqtt_sent *sent = dun_malloc(sizeof *sent);
     *sent = (struct mqtt_sent){.delivery.packet_id = id,
                                .awaits = qos == 1 ? MQTT_PUBACK : MQTT_PUBREC};

@@ -1,6 +1,6 @@
 /* transport/protocol/mqtt/window.h: the deliveries that a client has not acknowledged.
  * (1) A packet identifier follows from the message's offset and the subscription's filter, so every peer
- *     chooses the same. If that one is in use, the message takes the next free one.
+ *     chooses the same. If that one is in use, the message takes another.
  * (2) A PINGRESP cannot pass what was sent. So unless the client names a lower Receive Maximum, the window is
  *     what it acknowledges in a few seconds. Some clients acknowledge only large batches, so the window also
  *     grows while it is stalled: full, and without an acknowledgement for a second. */
