@@ -49,7 +49,11 @@ class Play {
       // After a pause of this process, the sockets are read before the deadline counts.
       const late = () => setImmediate(() => isDone() || this.fail(differenceIfLate()));
       timer = setTimeout(late, patience(this.ms));
-      this.#waiter = () => (this.#fault !== undefined || isDone()) && resolve();
+      this.#waiter = () => {
+        // Hundreds of messages take long to pass a window of one, so only silence counts.
+        timer.refresh();
+        if (this.#fault !== undefined || isDone()) resolve();
+      };
       this.wake();
     });
     clearTimeout(timer);
@@ -246,7 +250,7 @@ class Play {
 }
 
 /** Plays @story at @mosquitto and then at @broker, and returns the first Difference, if there is one.
- *  A broker has `peer(name)` and `isMosquitto`. A message counts as missing after @ms. */
+ *  A broker has `peer(name)` and `isMosquitto`. A message counts as missing after @ms of silence. */
 export async function differenceOf(story, mosquitto, broker, ms) {
   const { record, difference } = await new Play(story, mosquitto, ms).run();
   if (difference !== undefined) return Object.assign(difference, { kind: `at Mosquitto itself: ${difference.kind}` });

@@ -17,6 +17,12 @@ export class Session {
   #again = [];
   #seen = [];
   #lastEnd;
+  /** What came on connections that ended without a DISCONNECT, and may come once more. */
+  #unsaved = [];
+  #savedTo = 0;
+  #savedAt = 0;
+  /** What was unacknowledged when the present connection began. */
+  #resumedWith = [];
 
   /** Without @expected, it fills `record`. */
   constructor({ who, noLocal, isPersistent }, world, expected) {
@@ -33,7 +39,12 @@ export class Session {
     const values = served.flatMap(({ filter, qos }) => this.world.valuesOf(filter).map((origin) => ({ origin, isQos0: qos === 0 || origin.qos === 0 })));
     const round = { rank: this.world.tick(), filters: served.map(({ filter }) => filter), values };
     this.#rounds.push(round);
-    for (const message of this.#unsent) if (message.rank === round.rank) message.round = round;
+    const waiting = [...this.#repeats, ...this.#again, ...this.#unsent].filter((message) => message.round !== undefined);
+    for (const message of this.#unsent.filter(({ rank }) => rank === round.rank)) {
+      message.round = round;
+      const shared = waiting.find((other) => tolerated.sharedValue(other, message));
+      if (shared !== undefined) message.isOptional = shared.isOptional = true;
+    }
     for (const subscription of filters) this.change(subscription.filter, subscription, unacknowledged);
   }
 
@@ -47,9 +58,12 @@ export class Session {
 
   /** The connection of @reader has ended during @step, in the way that @end says. */
   suspend(reader, step, end) {
+    this.#unsaved = !this.records && tolerated.unsavedAcks(end) ? [...this.#unsaved, ...this.#seen.slice(this.#savedTo)] : this.#unsaved;
+    if (!tolerated.unsavedAcks(end)) this.#savedTo = this.#seen.length;
     this.#repeats.unshift(...reader.unacknowledged);
     const state = { unsent: [...this.#unsent, ...this.#again], lastRank: this.#seen.at(-1)?.rank, isFull: reader.isFull };
-    for (const round of this.#rounds) round.isBroken = !this.records && tolerated.brokenRound(round, state);
+    for (const round of this.#rounds) round.isBroken = !this.records && (tolerated.brokenRound(round, state) || (tolerated.unsavedAcks(end) && round.rank > this.#savedAt));
+    if (!tolerated.unsavedAcks(end) && !this.#rounds.some((round) => round.isBroken)) this.#savedAt = this.world.now;
     for (const message of this.#unsent) message.isOptional ||= message.step < step && !message.round && tolerated.qos0OfAbsence(message, reader);
     this.#seen.push({ note: `[${end}]` });
     this.#lastEnd = end;
@@ -69,6 +83,7 @@ export class Session {
       const at = allowed.findIndex((value) => value.topic === topic && value.round === round);
       if (at >= 0) allowed.splice(at, 1);
     }
+    this.#resumedWith = [...this.#repeats];
     this.#again = [...owed, ...allowed].map((message) => ({ ...message, resumedAt }));
     this.#unsent = this.#unsent.filter((message) => !isBroken(message));
     for (const message of this.#repeats) message.isOptional ||= isBroken(message);
@@ -127,7 +142,23 @@ export class Session {
     if (!message.dup && !round?.isBroken) throw this.difference('no DUP', `got ${messageText(message)} again without DUP.`);
     Object.assign(message, { rank, round, isOptional });
     const earlier = this.#repeats.splice(0, at + 1).slice(0, -1);
-    this.#repeats.unshift(...(round?.isBroken ? earlier : this.#overtake(earlier, message, reader, 'the repeat of ')));
+    this.#repeats.unshift(...(round?.isBroken ? earlier : this.#overtakeRepeats(earlier, message, reader)));
+    return true;
+  }
+
+  #overtakeRepeats(earlier, message, reader) {
+    const left = this.#overtake(earlier.filter((other) => !tolerated.valueAmongRepeats(other, message)), message, reader, 'the repeat of ');
+    return earlier.filter((other) => tolerated.valueAmongRepeats(other, message) || left.includes(other));
+  }
+
+  /** Takes a message that may come once more at any place. */
+  #takeSpare(message) {
+    const origin = this.world.originOf(message);
+    const at = this.#unsaved.findIndex(({ topic, text }) => message.qos > 0 && topic === message.topic && text === message.text);
+    const isChangedValue = (old) => message.retain && tolerated.replacedRepeat(old, this.world) && origin?.rank > old.rank;
+    const [cause] = at >= 0 ? this.#unsaved.splice(at, 1) : this.#resumedWith.filter(isChangedValue);
+    if (cause === undefined) return false;
+    Object.assign(message, { rank: cause.rank, round: cause.round, resumedAt: this.world.now, isOptional: true });
     return true;
   }
 
@@ -136,7 +167,7 @@ export class Session {
     const key = tolerated.comparedFields(message);
     const at = this.#unsent.findIndex((expected) => expected.key === key && expected.rank <= this.world.now);
     const isInTurn = at >= 0 && this.#blocker(this.#unsent.slice(0, at), this.#unsent[at], reader) === undefined;
-    if (!isInTurn && this.#takeAgain(message)) return;
+    if (!isInTurn && (this.#takeAgain(message) || this.#takeSpare(message))) return;
     if (at < 0 && tolerated.ownWill(message, origin, this.who)) {
       message.rank = origin.rank;
       return;

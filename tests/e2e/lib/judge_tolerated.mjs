@@ -31,6 +31,18 @@ export const tolerated = {
   /** A client's own will falls between two of its connections. With QoS 0, either broker may send it or not. */
   ownWill: (message, origin, who) => message.qos === 0 && Boolean(origin?.isWill) && origin.who === who,
 
+  /** If an unacknowledged retained message has been replaced, those that changed since its SUBSCRIBE come once more. */
+  replacedRepeat: (repeat, world) => repeat.round !== undefined && world.changedSince(repeat.topic, repeat.rank),
+
+  /** Among the repeats, a retained message has the place of its publish, not that of its SUBSCRIBE. */
+  valueAmongRepeats: (one, other) => one.round !== undefined || other.round !== undefined,
+
+  /** A retained message that still waits for the client comes only once, though the client subscribes again. */
+  sharedValue: (waiting, next) => waiting.round !== undefined && waiting.topic === next.topic && waiting.text === next.text,
+
+  /** Without a DISCONNECT, the next connection may begin before the last acknowledgements have been saved. */
+  unsavedAcks: (end) => end !== 'a DISCONNECT',
+
   /** Packet identifiers differ, and DUP may be set on a new message. So only these fields are compared. */
   comparedFields: ({ topic, text, size, qos, retain, identifier }) => `${topic} ${text} ${size} ${qos} ${retain} ${identifier}`,
 
