@@ -45,6 +45,8 @@ void order_lag(struct sub *sub); /* makes it read its log again, and so calls du
 bool order_can_catch_up(const struct sub *sub);
 /* Returns true if (1) does not hold for @sub. Ask before it reads its log. A change makes it fall behind. */
 bool order_lags(const struct sub *sub);
+/* Returns true if its log has nothing more for it. A cursor is also live while its log is unknown. */
+bool order_is_at_end(const struct sub *sub);
 /* Begins a round of the values with @after < offset <= @top, after which the cursor goes on at @top. With
  * @if_lost, the round is empty unless the history has lost a message since @after. */
 void order_begin_round(struct sub *sub, uint64_t after, uint64_t top, bool if_lost);

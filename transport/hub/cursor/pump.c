@@ -100,6 +100,14 @@ bool order_lags(const struct sub *sub)
     return span.pos.lags;
 }
 
+bool order_is_at_end(const struct sub *sub)
+{
+    struct log_query q = sub_query(sub);
+    struct log_span span = {0};
+    return hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span) == LOG_HELD &&
+           span.next >= span.pos.seq;
+}
+
 bool order_can_catch_up(const struct sub *sub)
 {
     return !sub->paused && is_ready(sub);

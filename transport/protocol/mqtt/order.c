@@ -142,7 +142,8 @@ static void begin_values_if_due(struct mqtt_conn *c, struct mqtt_sub *ms)
     if (top == 0 || ms->request != NULL || sub_is_in_round(ms->cursor)) return;
     if (!ms->is_at_values && position < top) {
         if (sub_is_behind(ms->cursor)) return;
-        uint64_t known = ms->lags ? 0 : order_watermark(c->session->hub);
+        uint64_t known =
+            ms->lags || !order_is_at_end(ms->cursor) ? 0 : order_watermark(c->session->hub);
         if (known < top) top = known > position ? known : position;
     }
     order_begin_round(ms->cursor, ms->values_after < top ? ms->values_after : top, top,

@@ -129,6 +129,7 @@ static void finish_request(struct mqtt_conn *c, struct mqtt_request *r)
         o->sub->request = NULL;
         if (o->repeats_values) mqtt_order_repeat_values(c, o->sub);
         mqtt_order_wake(o->sub); /* Its next message may have another QoS now. */
+        if (o->sub->values_at != 0 && o->sub->cursor != NULL) order_lag(o->sub->cursor);
     }
     mqtt_write_reasons(mqtt_packet(c), c->version, r->reply, r->id, dun_buf_view(&reasons),
                        mqtt_explain(c, r->why, reasons.len));
@@ -143,6 +144,7 @@ void mqtt_subs_advance(struct mqtt_conn *c)
     struct mqtt_work *w = c->work;
     if (w == NULL) return;
     mqtt_subs_place(c);
+    if (c->session->phase != SESSION_OPEN) return; /* Its cursors are gone. */
     if (waiting_unsubscribe(c) != NULL) remove_leaving(c, waiting_unsubscribe(c));
     DUN_LIST_EACH_SAFE (r, &w->requests, struct mqtt_request, link) {
         if (c->session->phase != SESSION_OPEN || r->unplaced != 0) return;

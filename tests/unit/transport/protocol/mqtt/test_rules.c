@@ -314,6 +314,27 @@ static void a_subscription_begins_at_its_read_barrier(void **state)
     expect(c, "32 ('a' 0000 32)");
 }
 
+/* The SUBSCRIBE of MQTT 5 asks for no retained messages, and is committed after the cursor has been placed. */
+static void subscribing_again_keeps_an_owed_value(void **state)
+{
+    static const char *const connect = "10 ('MQTT' 05 00 0000 (11 00000e10) 'lamp')";
+    (void)state;
+    retain(connect_lamp("10 ('MQTT' 04 02 0000 'sensor')", "20 (00 00)"), "33 ('a' 0001 31)");
+    for (int resumes = 0; resumes < 2; resumes++) {
+        struct fx_client *c = clients[client_count++] = fx_client_of(f, &protocol_mqtt);
+        say(c, connect);
+        say(c, resumes ? "82 (0001 00 'a' 21)" : "82 (0001 00 'a' 01)");
+        for (int turn = 0; turn < 5; turn++) {
+            run(false);
+            fx_commit(f);
+        }
+        run(true);
+        assert_int_equal(c->got.data[c->got.len - 1], '1');
+        say(c, "e0 00");
+        run(true);
+    }
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -354,6 +375,7 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(only_what_is_unacknowledged_comes_again, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_value_that_changes_in_a_round_arrives, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_save_may_overtake_the_return_of_a_slot, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(subscribing_again_keeps_an_owed_value, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_subscription_begins_at_its_read_barrier, set_up, tear_down)};
 
 static bool story_finds_its_mutation(size_t index)
