@@ -135,11 +135,11 @@ static void resume(struct session_run *run, struct session_record *r)
         if (session_sub_has_window(s->subs[i]))
             session_notify(run, r, session_window_entry(s->subs[i]));
     }
-    if (session_has_level_3(run) && rules_epoch_voids_identifiers(s->epoch != run->epoch))
-        session_state_release_all(&run->table->states, s);
     for (uint32_t i = 0; i < s->unreleased.count; i++)
         session_notify(
             run, r, (struct session_entry){.type = SESSION_UNRELEASED, .id = s->unreleased.at[i]});
+    if (session_has_level_3(run) && rules_epoch_voids_identifiers(s->epoch != run->epoch))
+        session_state_release_all(&run->table->states, s);
     session_notify(run, r,
                    (struct session_entry){.type = SESSION_RESUMED,
                                           .flags = s->epoch != run->epoch ? SESSION_NEW_EPOCH : 0,

@@ -100,7 +100,8 @@ static inline bool rules_claim_covers_pending(bool has_pending)
     return has_pending && !DUN_MUTATE(MUTATION_UNCLAIMED_PENDING);
 }
 
-/* The lost part of the log may have released an identifier, and a duplicate is better than a loss. */
+/* The lost part of the log may have released an identifier. The worker that resumes the session still gets
+ * it, and takes a publish for a repeat only if that has DUP. */
 static inline bool rules_epoch_voids_identifiers(bool is_new_epoch)
 {
     return is_new_epoch && !DUN_MUTATE(MUTATION_OLD_IDENTIFIERS);

@@ -120,6 +120,7 @@ struct mqtt_packet {
         struct {
             struct mqtt_message message;
             uint16_t alias; /* 0: none */
+            bool dup;
         } publish;
         struct { /* SUBSCRIBE and UNSUBSCRIBE */
             struct mqtt_filters filters;

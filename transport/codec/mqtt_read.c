@@ -338,6 +338,7 @@ static void read_publish(struct reader *r, uint8_t flags, struct mqtt_packet *ou
     r->is_in_message = true;
     m->qos = flags >> 1 & 3;
     m->retain = (flags & FLAG_RETAIN) != 0;
+    out->publish.dup = (flags & FLAG_DUP) != 0;
     refuse_if(r, m->qos == 3, MQTT_MALFORMED, "the message has QoS 3");
     refuse_if(r, m->qos == 0 && (flags & FLAG_DUP) != 0, MQTT_MALFORMED, "DUP is set with QoS 0");
     m->topic = read_string(r);

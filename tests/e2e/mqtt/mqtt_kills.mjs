@@ -183,6 +183,9 @@ story('sessions resume after all peers were killed, and from a backup', async ()
   await afterStop(n3);
 
   const fromBackup = await leaveSessions(n3, 'saved');
+  const till = await mqttClient(n3, persistent('till', 5));
+  till.send({ cmd: 'publish', topic: 'sales', payload: 'old', qos: 2, messageId: 1 });
+  await till.take('pubrec');
   const file = `${n3.dir}.backup`;
   // A data directory may lag behind the commits, so the test waits for a backup with a later message.
   await (await mqttClient(n3)).publish('mark', 'in the backup');
@@ -192,11 +195,16 @@ story('sessions resume after all peers were killed, and from a backup', async ()
     await store('restore', copy, file, '--replace');
     return (await store('salvage', copy)).includes(channelOf('mark'));
   });
+  till.send({ cmd: 'pubrel', messageId: 1 });
+  await till.take('pubcomp');
   await mqttClient(n1, persistent('newer', 5));
   await cluster.killAll();
   for (const peer of cluster.peers) await store('restore', peer.dir, file, '--replace');
   await cluster.start();
   await fromBackup(n1);
+  // The backup has this publish's identifier as unreleased.
+  await (await insistentClient(n2, persistent('till', 5))).publish('sales', 'new', { qos: 2 });
+  assert.equal((await historyOf(n2, channelOf('sales'))).messages.size, 2);
   assert.ok(!(await mqttClient(n1, persistent('newer', 5))).connack.sessionPresent);
 });
 

@@ -186,7 +186,10 @@ static void restore(struct scene *s)
     EXPECT(w, view_of(s, "c").filter_count == 1 && view_of(s, "c").peer == NULL);
     EXPECT(w, command(s, CONN(8), hello("a", 0)) == SESSION_FOUND);
     EXPECT(w, s->notices[SESSION_RESUMED].flags == SESSION_NEW_EPOCH &&
-                  s->notices[SESSION_UNRELEASED].type == 0);
+                  s->notices[SESSION_UNRELEASED].id == 1);
+    s->notices[SESSION_UNRELEASED].type = 0;
+    EXPECT(w, command(s, CONN(9), hello("a", 0)) == SESSION_FOUND);
+    EXPECT(w, s->notices[SESSION_UNRELEASED].type == 0);
 }
 
 void sim_tell_deliveries(struct world *w)

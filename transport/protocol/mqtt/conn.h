@@ -93,7 +93,8 @@ struct mqtt_conn {
     bool has_will : 1;
     bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */
     bool has_new_expiry : 1;                  /* from its DISCONNECT */
-    bool awaits_session : 1, is_resumed : 1;  /* see connect.c */
+    bool doubts_unreleased : 1; /* those of its resumed session come from before a new epoch */
+    bool awaits_session : 1, is_resumed : 1; /* see connect.c */
 };
 
 static inline struct mqtt_conn *mqtt_conn(const struct session *s)

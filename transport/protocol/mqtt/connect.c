@@ -297,6 +297,7 @@ void mqtt_connect_restore(struct mqtt_conn *c, const struct session_entry *e)
         (void)dun_u16_set_add(&mqtt_work(c)->unreleased, (uint16_t)e->id);
     if (e->type != SESSION_RESUMED) return;
     c->awaits_session = false;
+    c->doubts_unreleased = (e->flags & SESSION_NEW_EPOCH) != 0;
     c->is_resumed = mqtt_subs_resume(c, e);
     if (!c->is_resumed) {
         dun_u16_set_deinit(&mqtt_work(c)->unreleased);

@@ -129,7 +129,9 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
     struct mqtt_message m = p->publish.message;
     if (reply_count(c->work) >= REPLIES_MAX) return false;
     if (p->publish.alias != 0 && !resolve_alias(c, p->publish.alias, &m)) return true;
-    if (m.qos == 2 && c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id)) {
+    /* Otherwise the store decides, which knows the identifiers of the present epoch. */
+    bool may_repeat = m.qos == 2 && (p->publish.dup || !c->doubts_unreleased);
+    if (may_repeat && c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id)) {
         /* It is a repeat, unless the first copy is about to be refused. */
         if (c->unanswered != 0) return false;
         settle(c, owe_reply(c, MQTT_PUBREC, p->id), (struct mqtt_problem){0});

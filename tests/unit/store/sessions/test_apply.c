@@ -371,11 +371,11 @@ static void a_new_epoch_voids_identifiers_from_level_3(void **state)
     struct sx *x = *state;
     (void)sx_attach(x, 1, "a", 60);
     assert_int_equal(sx_publish(x, 1, 1, 7), DUN_OK);
-    for (uint64_t conn = 2; conn <= 4; conn++) {
-        if (conn != 3)
+    for (uint64_t conn = 2; conn <= 5; conn++) {
+        if (conn % 2 == 0)
             assert_int_equal(sx_apply(x, &(struct store_op){.type = STORE_OP_EPOCH}), DUN_OK);
         assert_true(sx_attach(x, conn, "a", 60));
-        assert_int_equal(sx_count(x, SESSION_UNRELEASED), conn != 4);
+        assert_int_equal(sx_count(x, SESSION_UNRELEASED), conn != 5);
         sx_set_room(x, true);
     }
 }
