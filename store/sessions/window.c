@@ -43,7 +43,7 @@ void session_window_save(struct session_run *run, struct session_sub *sub,
         is_news && s.is_valid && e->sent_to <= run->head &&
         (after <= before || session_may_add_deliveries(run, sub, s.count, after - before));
     if (is_taken) session_sub_set_window(&run->table->states, sub, e->sent_to, e->window, s.count);
-    if (rules_values_need_window(s.has_values && !is_taken))
+    if (rules_values_need_window(s.has_values && !is_taken && session_sub_is_owed(sub)))
         sub->owes_values |= is_news;
     else
         sub->owes_values &= (e->flags & SESSION_OWES_VALUES) != 0;

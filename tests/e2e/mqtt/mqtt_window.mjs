@@ -37,6 +37,46 @@ conforms('so does a retained message, without the others', '', '', async ({ t, c
   assert.deepEqual(again.map((m) => [m.text, m.messageId, m.retain]), [[skipped.text, skipped.messageId, true]]);
 });
 
+conforms('an unacknowledged retained message that is replaced repeats no other', '', null, async ({ t, connect }) => {
+  const [publisher, client] = await Promise.all([connect(n1), connect(n2, { ...kept(t), acks: false })]);
+  await publisher.publish(`${t}/mode`, 'skipped', { retain: true });
+  await client.subscribe(`${t}/+`, { qos: 1 });
+  await client.take('publish');
+  await publisher.publish(`${t}/command`, 'done', { retain: true });
+  client.send(...pubacksOf(await client.messages(1)));
+  await client.disconnect();
+  // The session gets no message with QoS 0 from its absence, but it must not stay without a mode.
+  await publisher.publish(`${t}/mode`, 'new', { retain: true, qos: 0 });
+  await publisher.publish(`${t}/command`, 'next', { retain: true });
+  assert.deepEqual(textsOf(await messagesUntilNow(await connect(n3, kept(t)), publisher, `${t}/end`)), ['new', 'next']);
+});
+
+conforms('a SUBSCRIBE does not widen the repeats of retained messages', null, '', async ({ t, connect }) => {
+  const [publisher, client] = await Promise.all([connect(n1), connect(n2, { ...kept(t), acks: false })]);
+  await publishAll(publisher, (text) => `${t}/${text}`, numbers(10), { retain: true });
+  await client.subscribe(`${t}/+`, { qos: 1 });
+  client.send(...pubacksOf((await client.messages(10)).slice(2)));
+  await client.disconnect();
+  // The window holds the second repeat back until the SUBSCRIBE is done.
+  const resumed = await connect(n3, { ...kept(t, 600, { receiveMaximum: 1 }), acks: false });
+  const first = await resumed.take('publish');
+  await resumed.subscribe(`${t}/+`, { qos: 1 });
+  resumed.acks = true;
+  resumed.send(...pubacksOf([first]));
+  assert.deepEqual(textsOf(await messagesUntilNow(resumed, publisher, `${t}/end`)), ['1', ...numbers(10)]);
+});
+
+conforms('a change to QoS 0 ends the repeats of retained messages', '', null, async ({ t, connect }) => {
+  const [publisher, client] = await Promise.all([connect(n1), connect(n2, { ...kept(t), acks: false })]);
+  await publisher.publish(`${t}/mode`, 'eco', { retain: true });
+  for (const qos of [1, 0]) {
+    await client.subscribe(`${t}/+`, { qos });
+    await client.take('publish');
+  }
+  await client.disconnect();
+  assert.deepEqual(await messagesUntilNow(await connect(n3, kept(t)), publisher, `${t}/end`), []);
+});
+
 conforms('a subscription goes on when its identifiers come round to one that is unacknowledged', '', null, async ({ t, connect }) => {
   const [publisher, client] = await Promise.all([connect(n1), connect(n2, { acks: false })]);
   await client.subscribe(t, { qos: 1 });

@@ -3,10 +3,8 @@
 
 #include "transport/protocol/mqtt/rules.h"
 
-enum {
-    MERGED_READ_MAX =
-        8 /* A cursor that takes turns with others sends few of the messages that it reads. */
-};
+/* A cursor that takes turns with others sends few of the messages that it reads. */
+enum { MERGED_READ_MAX = 8 };
 
 /* ---- the line ---- */
 
@@ -148,6 +146,7 @@ static void begin_values_if_due(struct mqtt_conn *c, struct mqtt_sub *ms)
     }
     order_begin_round(ms->cursor, ms->values_after < top ? ms->values_after : top, top,
                       ms->values_if_lost);
+    if (ms->position != NULL) mqtt_position_begin_round(ms->position);
     ms->passed = top;
     ms->values_at = 0;
     ms->is_at_values = false;

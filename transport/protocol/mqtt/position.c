@@ -117,9 +117,16 @@ static bool is_value(const struct mqtt_position *p, struct session_delivery d)
     return d.is_value;
 }
 
+void mqtt_position_begin_round(struct mqtt_position *p)
+{
+    p->round = p->repeats_some_values      ? MQTT_ROUND_REPEATS
+               : p->sub->values_after != 0 ? MQTT_ROUND_NEWER
+                                           : MQTT_ROUND_ALL;
+}
+
 bool mqtt_position_end_round(struct mqtt_position *p)
 {
-    bool is_open = drop_repeats(p, is_value) || !p->repeats_some_values;
+    bool is_open = drop_repeats(p, is_value) || p->round != MQTT_ROUND_REPEATS;
     p->repeats_values = p->repeats_some_values = false;
     mqtt_position_touch(p);
     return is_open;
@@ -189,6 +196,8 @@ static struct session_entry present_entry(struct mqtt_position *p, enum session_
         DUN_ITEM(dun_list_first(&p->sent), struct mqtt_sent, in_position);
     bool owes_values = p->sub->owes_values || p->values_sent != 0;
     if (type == SESSION_SAVE_WINDOW) owes_values = p->sub->owes_values && !p->repeats_some_values;
+    /* The round that a SUBSCRIBE asks for is due only after its SUBACK, and no save can ask for it again. */
+    if (type != SESSION_SUBSCRIBE && p->sub->request != NULL) owes_values |= p->saved_owes_values;
     return (struct session_entry){.type = type,
                                   .conn = p->conn,
                                   .id = p->id,
@@ -340,7 +349,9 @@ void mqtt_positions_save(struct mqtt_worker *w)
 bool mqtt_position_skips(const struct mqtt_position *p, uint64_t offset, bool is_value, uint8_t qos)
 {
     if (qos != 0 && find_repeat(p, offset, is_value) != NULL) return false;
-    if (is_value) return p->repeats_some_values;
+    /* The newer values make up for a loss, and the backlog has kept those with QoS 1. */
+    if (is_value && p->round == MQTT_ROUND_NEWER) return qos != 0 && offset > p->sub->gap_to;
+    if (is_value) return p->round == MQTT_ROUND_REPEATS;
     if (!p->is_shared) return offset <= (qos == 0 ? p->resumed_at : p->done_to);
     const struct mqtt_slot *slot = &p->slots[session_slot_of(offset)];
     return slot->state != MQTT_SLOT_HELD || offset <= slot->seq ||

@@ -45,14 +45,17 @@ struct mqtt_sub {
 };
 
 struct mqtt_slot {
-    uint64_t
-        seq; /* its messages up to this offset were offered, and if it is held, up to `passed` */
+    /* Its messages up to this offset were offered, and if it is held, up to `passed`. */
+    uint64_t seq;
     uint64_t sent_to, lease; /* as in store/sessions/state.h */
     uint64_t saved;
     uint16_t unacknowledged;
     bool has_changed; /* its unacknowledged messages are not those that were saved */
     enum { MQTT_SLOT_FREE, MQTT_SLOT_HELD, MQTT_SLOT_RECALLED } state;
 };
+
+/* The values that a round sends. A SUBSCRIBE does not change the round that is running. */
+enum mqtt_round { MQTT_ROUND_ALL, MQTT_ROUND_REPEATS, MQTT_ROUND_NEWER };
 
 struct mqtt_position {
     struct dun_list_node in_unsaved; /* of the connection */
@@ -68,15 +71,16 @@ struct mqtt_position {
     /* In a resumed session: its client may have got the messages up to `sent_to`, has acknowledged those up
      * to `done_to` except for `repeats`, and was away until the offset `resumed_at`. */
     uint64_t sent_to, done_to, resumed_at;
-    uint64_t
-        blocked_ms; /* since when the window has held a member back; 0: it has caught up since */
+    /* Since when the window has held a member back. 0: it has caught up since. */
+    uint64_t blocked_ms;
     uint32_t id;
     uint32_t busy_changes; /* as in SESSION_BUSY */
     uint16_t values_sent;  /* the retained messages in `sent` */
+    uint8_t round;         /* enum mqtt_round */
     bool saved_owes_values : 1;
     bool has_changed : 1;         /* as in struct mqtt_slot */
     bool repeats_values : 1;      /* an earlier connection has left its round unfinished */
-    bool repeats_some_values : 1; /* its round is only for the values in `repeats` */
+    bool repeats_some_values : 1; /* its next round is only for the values in `repeats` */
     bool is_shared : 1;
     struct mqtt_slot slots[]; /* SESSION_SLOTS if it is shared */
 };
@@ -123,6 +127,7 @@ bool mqtt_position_skips(const struct mqtt_position *p, uint64_t offset, bool is
 uint16_t mqtt_position_take_repeat(struct mqtt_position *p, uint64_t offset, bool is_value);
 void mqtt_position_sent(struct mqtt_position *p, struct mqtt_sent *sent); /* @sent is filled in */
 void mqtt_position_acknowledged(struct mqtt_sent *sent);
+void mqtt_position_begin_round(struct mqtt_position *p);
 /* Returns false if the round was only for repeats, and has found all. */
 bool mqtt_position_end_round(struct mqtt_position *p);
 
@@ -130,8 +135,8 @@ bool mqtt_position_end_round(struct mqtt_position *p);
 bool mqtt_position_adopt(struct mqtt_position *p, const struct session_entry *e);
 bool mqtt_position_borrow(struct mqtt_position *p, const struct session_entry *e);
 void mqtt_position_recall(struct mqtt_position *p, const struct session_entry *e);
-void mqtt_position_returned(struct mqtt_position *p,
-                            const struct session_entry *e); /* @e is committed */
+/* Takes a committed SAVE_OFFERED that returns a slot. */
+void mqtt_position_returned(struct mqtt_position *p, const struct session_entry *e);
 void mqtt_position_set_busy(struct mqtt_position *p, bool is_busy);
 
 static inline bool mqtt_position_is_busy(const struct mqtt_position *p)

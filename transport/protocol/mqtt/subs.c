@@ -252,9 +252,10 @@ void mqtt_sub_started(struct session *s, struct sub *cursor, const struct sub_st
         if (is_new || sub_is_in_round(cursor)) {
             ms->passed = st->top;
             ms->owes_values = sub_is_in_round(cursor);
-            ms->values_at = 0;
-        } else if (ms->owes_values &&
-                   ms->values_at == 0) { /* An earlier cursor has ended within a round. */
+            ms->values_at = ms->values_after = 0;
+            if (ms->position != NULL) mqtt_position_begin_round(ms->position);
+        } else if (ms->owes_values && ms->values_at == 0) {
+            /* An earlier cursor has ended within a round. */
             ms->values_at = ms->passed;
             ms->values_if_lost = false;
         }
