@@ -1,7 +1,7 @@
 // Every difference between Dunlin and Mosquitto that mqtt_judge.mjs tolerates. Nothing else may differ.
 // The `rank` of a message is the moment of its publish, or of the SUBSCRIBE that made it come as a retained one.
 
-const FIRST_WINDOW = 32;
+const FIRST_WINDOW = 20;
 
 /** Differences in what a client gets. */
 export const tolerated = {

@@ -11,7 +11,8 @@
 
 enum {
     MQTT_SUBS_MAX = 10000,
-    MQTT_WINDOW_MIN = 32, /* deliveries that a client has not acknowledged; see window.h */
+    /* Deliveries that a client has not acknowledged; see window.h. The least is Mosquitto's default. */
+    MQTT_WINDOW_MIN = 20,
     MQTT_WINDOW_MAX = SESSION_WINDOW_MAX,
     /* Backpressure limits publishes long before this, so only unreleased ones with QoS 2 can reach it. */
     MQTT_RECEIVE_MAX = 16384,

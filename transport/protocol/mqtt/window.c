@@ -4,8 +4,8 @@
 #include "transport/protocol/mqtt/order.h"
 
 enum {
-    /* The window holds so many seconds of work, and grows so many times in a stalled second. */
-    GROWTH = 4,
+    WORK_MAX_S = 4, /* the window holds at most so many seconds of work */
+    GROWTH = 4,     /* it grows so many times in a stalled second */
     PATIENCE_MS = 1000,
     /* The next identifiers may belong to messages that are yet to be repeated. This stride reaches all. */
     ID_STRIDE = 25033
@@ -63,22 +63,34 @@ static void set_limit(struct mqtt_conn *c, uint32_t limit)
     c->window_limit = (uint16_t)(limit < MQTT_WINDOW_MAX ? limit : MQTT_WINDOW_MAX);
 }
 
+/* Libraries wait for a PINGRESP for half of their keep alive, or longer. */
+static uint32_t work_seconds(const struct mqtt_conn *c)
+{
+    uint32_t quarter_s = (c->keep_alive_s + 3U) / 4;
+    return quarter_s == 0 || quarter_s > WORK_MAX_S ? WORK_MAX_S : quarter_s;
+}
+
 static void count_ack(struct mqtt_conn *c)
 {
     uint16_t now_s = (uint16_t)session_now_s(c->session->hub);
+    uint32_t work_s = work_seconds(c);
     if (c->acks_s != now_s) {
-        set_limit(c, GROWTH * c->acks);
+        set_limit(c, work_s * c->acks);
         c->acks = 0;
         c->acks_s = now_s;
     }
     if (c->acks < MQTT_WINDOW_MAX) c->acks++;
-    if (GROWTH * c->acks > c->window_limit) set_limit(c, GROWTH * c->acks);
+    if (work_s * c->acks > c->window_limit) set_limit(c, work_s * c->acks);
     c->work->full_ms = 0;
 }
 
 bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
 {
     struct session *s = c->session;
+    /* After a pause, the client's earlier speed says little about its next messages. */
+    if ((c->work == NULL || c->work->window_count == 0) &&
+        (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1)
+        c->window_limit = c->acks = 0;
     if (mqtt_window_has_room(c)) return true;
     if (c->work->full_ms == 0) c->work->full_ms = s->hub->now_ms;
     if (mqtt_sub_is_shared(ms) && ms->position->blocked_ms == 0)

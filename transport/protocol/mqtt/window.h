@@ -2,8 +2,8 @@
  * (1) A packet identifier follows from the message's offset and the subscription's filter, so every peer
  *     chooses the same. If that one is in use, the message takes another.
  * (2) A PINGRESP cannot pass what was sent. So unless the client names a lower Receive Maximum, the window is
- *     what it acknowledges in a few seconds. Some clients acknowledge only large batches, so the window also
- *     grows while it is stalled: full, and without an acknowledgement for a second. */
+ *     what it acknowledges in a few seconds, and starts small again after a pause. Some clients acknowledge only
+ *     large batches, so the window also grows while it is stalled: full, and without an acknowledgement for a second. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_WINDOW_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_WINDOW_H
 

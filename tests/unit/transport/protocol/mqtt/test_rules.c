@@ -6,6 +6,7 @@
 #include "transport/protocol/mqtt/conn.h"
 #include "transport/protocol/mqtt/mqtt.h"
 #include "transport/protocol/mqtt/rules.h"
+#include "transport/protocol/mqtt/subs.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -335,6 +336,82 @@ static void subscribing_again_keeps_an_owed_value(void **state)
     }
 }
 
+static void a_round_skips_nothing_while_the_log_is_unknown(void **state)
+{
+    bool groups[DUN_GROUPS_MAX];
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    for (int i = 0; i <= MQTT_WINDOW_MIN; i++)
+        fx_publish(f, "@t:a", i < MQTT_WINDOW_MIN ? "1" : "2");
+    run(true);
+    say(c, SUBSCRIBE);
+    run(true);
+    f->unreadable = true;
+    for (int i = 0; i < MQTT_WINDOW_MIN; i++)
+        acknowledge(c, expect(c, "32 ('a' 0000 31)"));
+    run(true);
+    f->unreadable = false;
+    memset(groups, true, sizeof groups);
+    hub_resync(&f->hub, groups);
+    run(true);
+    expect(c, "90 (0001 01)");
+    expect(c, "32 ('a' 0000 32)");
+}
+
+static void a_connection_may_close_while_an_unsubscribe_waits(void **state)
+{
+    (void)state;
+    struct fx_client *sensor = connect_lamp("10 ('MQTT' 04 02 0000 'sensor')", "20 (00 00)");
+    retain(sensor, "33 ('a' 0001 31)");
+    retain(sensor, "33 ('b' 0001 31)");
+    struct fx_client *c = clients[client_count++] = fx_client_of(f, &protocol_mqtt);
+    say(c, "10 ('MQTT' 05 02 0000 (21 0001) 'lamp')"); /* Its Receive Maximum is 1. */
+    say(c, "82 (0001 00 'a' 01 'b' 01 'c' 01)");
+    run(true);
+    say(c, "a2 (0002 00 'a' 'b')");
+    run(true);
+    /* One timer ends the wait, and places a cursor again for which the right is gone. */
+    mqtt_sub_restart(&c->s, mqtt_sub_find(mqtt_conn(&c->s), dun_slice_str("c"))->cursor);
+    f->options.insecure = false;
+    fx_time(f, 3000);
+    run(true);
+    assert_int_not_equal(c->s.phase, SESSION_OPEN);
+}
+
+/* Publishes @count messages, acknowledges all, and returns how many came before the first acknowledgement. */
+static size_t first_burst(struct fx_client *c, int count)
+{
+    for (int i = 0; i < count; i++)
+        fx_publish(f, "@t:a", "1");
+    run(true);
+    size_t burst = c->got.len / bytes_of("32 ('a' 0000 31)").len;
+    for (uint8_t payload; c->got.len != 0; run(true))
+        while (take_letter(c, &payload)) {
+        }
+    return burst;
+}
+
+static void the_window_starts_small_again_after_a_pause(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
+    assert_int_equal(first_burst(c, 200), 200);
+    fx_time(f, 3000);
+    assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
+}
+
+static void a_short_keep_alive_has_a_small_window(void **state)
+{
+    (void)state;
+    struct fx_client *c = connect_lamp("10 ('MQTT' 04 00 0004 'lamp')", "20 (00 00)");
+    say(c, SUBSCRIBE);
+    run(true);
+    expect(c, "90 (0001 01)");
+    (void)first_burst(c, MQTT_WINDOW_MIN);
+    assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -375,6 +452,12 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(only_what_is_unacknowledged_comes_again, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_value_that_changes_in_a_round_arrives, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_save_may_overtake_the_return_of_a_slot, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
+                                    tear_down),
+    cmocka_unit_test_setup_teardown(a_connection_may_close_while_an_unsubscribe_waits, set_up,
+                                    tear_down),
+    cmocka_unit_test_setup_teardown(the_window_starts_small_again_after_a_pause, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_short_keep_alive_has_a_small_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(subscribing_again_keeps_an_owed_value, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_subscription_begins_at_its_read_barrier, set_up, tear_down)};
 
