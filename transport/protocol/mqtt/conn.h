@@ -81,6 +81,7 @@ struct mqtt_conn {
     struct dun_rate_window commands;
     uint32_t expiry_s;                  /* not 0: its session is persistent */
     uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
+    uint32_t saves; /* those in the worker's commands that say that no values are owed */
     uint16_t keep_alive_s, window_max, sub_count;
     uint16_t window_limit, acks, acks_s; /* see window.c */
     uint16_t unanswered;                 /* requests to the cluster */

@@ -4,7 +4,7 @@
 #include "cluster/format.h"
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
-#include "transport/protocol/mqtt/subs.h"
+#include "transport/protocol/mqtt/subscribe.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -143,6 +143,9 @@ static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
     for (struct session_entry e; session_entry_read(&in, &e);) {
         struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e.conn), struct mqtt_conn, node);
         if (c == NULL) continue;
+        bool is_save = e.type == SESSION_SAVE || e.type == SESSION_SAVE_WINDOW;
+        if (is_save && e.flags == 0 && --c->saves == 0 && !mqtt_subs_are_settled(c))
+            session_wake(c->session);
         if (e.type == SESSION_DETACH)
             mqtt_conn_close(c, (struct mqtt_problem){0});
         else if (e.type == SESSION_SAVE_OFFERED && (e.flags & SESSION_RETURNS) != 0 &&

@@ -196,8 +196,10 @@ static struct session_entry present_entry(struct mqtt_position *p, enum session_
         DUN_ITEM(dun_list_first(&p->sent), struct mqtt_sent, in_position);
     bool owes_values = p->sub->owes_values || p->values_sent != 0;
     if (type == SESSION_SAVE_WINDOW) owes_values = p->sub->owes_values && !p->repeats_some_values;
-    /* The round that a SUBSCRIBE asks for is due only after its SUBACK, and no save can ask for it again. */
-    if (type != SESSION_SUBSCRIBE && p->sub->request != NULL) owes_values |= p->saved_owes_values;
+    /* In a save, the flag only keeps what the store has. So a SUBSCRIBE waits for no later save. */
+    const struct mqtt_work *w = mqtt_conn(p->session)->work;
+    owes_values |=
+        type == SESSION_SUBSCRIBE ? p->sub->asks_again : w != NULL && !dun_list_empty(&w->requests);
     return (struct session_entry){.type = type,
                                   .conn = p->conn,
                                   .id = p->id,
@@ -304,8 +306,10 @@ void mqtt_position_save(struct mqtt_position *p, bool leaves, struct dun_buf *co
     e.window = dun_buf_view(&window);
     bool has_moved = e.seq > p->saved || (has_window && p->has_changed);
     if ((has_moved && (p->sub->options & MQTT_OPTION_QOS) != 0) ||
-        (p->saved_owes_values && e.flags == 0))
+        (p->saved_owes_values && e.flags == 0)) {
         write_saved(p, &e, commands);
+        mqtt_conn(p->session)->saves += e.flags == 0;
+    }
     p->has_changed = false;
     dun_buf_deinit(&window);
 }

@@ -37,6 +37,7 @@ struct mqtt_sub {
     uint8_t gap;             /* enum hub_gap, for its next message */
     uint8_t waits_for;       /* enum mqtt_wait */
     bool owes_values : 1;    /* its client is yet to get all retained messages */
+    bool asks_again : 1;     /* its `request` asks for them again */
     bool values_if_lost : 1; /* as in order_begin_round() */
     bool is_at_values : 1;   /* its next message lies beyond `values_at` */
     bool lags : 1;           /* order_lags() before its cursor last read */

@@ -15,6 +15,7 @@ enum mqtt_mutation {
     MUTATION_REPEATS_ALL,
     MUTATION_VALUES_LEFT_OUT,
     MUTATION_GIVEN_UP_ONCE,
+    MUTATION_SUBSCRIBE_PASSES_SAVES,
     MQTT_MUTATION_END
 };
 
@@ -70,6 +71,12 @@ static inline bool rules_replaced_values_follow(void)
 static inline bool rules_given_up_stays_listed(void)
 {
     return !DUN_MUTATE(MUTATION_GIVEN_UP_ONCE);
+}
+
+/* A SUBSCRIBE tells the store that retained messages are owed again, which an earlier save would take back. */
+static inline bool rules_subscribe_follows_saves(bool has_uncommitted)
+{
+    return has_uncommitted && !DUN_MUTATE(MUTATION_SUBSCRIBE_PASSES_SAVES);
 }
 
 #endif

@@ -27,7 +27,6 @@ struct mqtt_request {
         struct mqtt_sub *sub;
         uint8_t reason;
         bool is_new;
-        bool repeats_values;
     } at[];
 };
 

@@ -66,23 +66,30 @@ static struct mqtt_request *add_request(struct mqtt_conn *c, const struct mqtt_p
     return r;
 }
 
+static bool asks_again(const struct mqtt_request *r)
+{
+    for (const struct mqtt_outcome *o = r->at; o < r->at + r->count; o++)
+        if (o->sub != NULL && o->sub->asks_again) return true;
+    return false;
+}
+
 static void write_commands(struct mqtt_request *r)
 {
-    bool repeats_values = false;
-    for (const struct mqtt_outcome *o = r->at; o < r->at + r->count; o++) {
+    for (const struct mqtt_outcome *o = r->at; o < r->at + r->count; o++)
         if (o->sub != NULL && o->sub->position != NULL)
             mqtt_position_subscribe(o->sub->position, &r->commands);
-        repeats_values |= o->repeats_values;
-    }
     /* No cursor is placed, so this command without effect makes a peer that lags catch up first. */
-    if (repeats_values && r->commands.len == 0)
+    if (r->commands.len == 0 && asks_again(r))
         session_entry_write(&r->commands, &(struct session_entry){.type = SESSION_SAVE});
 }
 
-/* Returns false if @r has to wait for room. */
+/* Returns false if @r has to wait. */
 static bool submit_request(struct mqtt_conn *c, struct mqtt_request *r)
 {
-    if (r->state == MQTT_REQUEST_NEW) write_commands(r);
+    if (r->state == MQTT_REQUEST_NEW) {
+        if (rules_subscribe_follows_saves(c->saves != 0) && asks_again(r)) return false;
+        write_commands(r);
+    }
     r->state = r->commands.len == 0 ? MQTT_REQUEST_DONE : MQTT_REQUEST_WRITTEN;
     if (r->state == MQTT_REQUEST_DONE) return true;
     if (!mqtt_conn_may_submit(c)) return false;
@@ -127,7 +134,8 @@ static void finish_request(struct mqtt_conn *c, struct mqtt_request *r)
         dun_buf_byte(&reasons, o->reason);
         if (o->sub == NULL) continue;
         o->sub->request = NULL;
-        if (o->repeats_values) mqtt_order_repeat_values(c, o->sub);
+        if (o->sub->asks_again) mqtt_order_repeat_values(c, o->sub);
+        o->sub->asks_again = false;
         mqtt_order_wake(o->sub); /* Its next message may have another QoS now. */
         if (o->sub->values_at != 0 && o->sub->cursor != NULL) order_lag(o->sub->cursor);
     }
@@ -190,7 +198,7 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
     uint8_t unwanted = MQTT_OPTION_NO_VALUES | (is_new ? 0 : MQTT_OPTION_VALUES_IF_NEW);
     if ((f->options & unwanted) != 0 || mqtt_sub_is_shared(ms)) return;
     ms->owes_values = true;
-    r->at[ms->index].repeats_values = !r->at[ms->index].is_new;
+    ms->asks_again = !r->at[ms->index].is_new;
 }
 
 static bool names_pending_filter(const struct mqtt_conn *c, struct mqtt_filters filters)

@@ -248,6 +248,21 @@ static void a_value_that_changes_in_a_round_arrives(void **state)
     assert_true(has_value);
 }
 
+static void no_earlier_save_undoes_a_subscribe(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    retain(connect_lamp("10 ('MQTT' 04 02 0000 'sensor')", "20 (00 00)"), "33 ('a' 0001 31)");
+    /* The save goes through the worker's queue, and the SUBSCRIBE goes directly. */
+    acknowledge(c, expect(c, "32 ('a' 0000 31)"));
+    say(c, SUBSCRIBE);
+    run(true);
+    expect(c, "90 (0001 01)");
+
+    c = connect_lamp(CONNECT, "20 (01 00)");
+    expect(c, "3b ('a' 0000 31)");
+}
+
 static struct fx_client *member(const char *connect)
 {
     struct fx_client *c = connect_lamp(connect, "20 (00 00)");
@@ -452,6 +467,7 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(only_what_is_unacknowledged_comes_again, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_value_that_changes_in_a_round_arrives, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_save_may_overtake_the_return_of_a_slot, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(no_earlier_save_undoes_a_subscribe, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
                                     tear_down),
     cmocka_unit_test_setup_teardown(a_connection_may_close_while_an_unsubscribe_waits, set_up,
