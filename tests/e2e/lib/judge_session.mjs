@@ -37,15 +37,29 @@ export class Session {
   subscribe(filters, handling, unacknowledged) {
     const served = filters.filter(({ filter }) => handling === 0 || (handling === 1 && !this.subscriptions.has(filter)));
     const values = served.flatMap(({ filter, qos }) => this.world.valuesOf(filter).map((origin) => ({ origin, isQos0: qos === 0 || origin.qos === 0 })));
-    const round = { rank: this.world.tick(), filters: served.map(({ filter }) => filter), values };
+    const round = { rank: this.world.tick(), filters: served.map(({ filter }) => filter), values, hasLeftOut: false };
     this.#rounds.push(round);
-    const waiting = [...this.#repeats, ...this.#again, ...this.#unsent].filter((message) => message.round !== undefined);
-    for (const message of this.#unsent.filter(({ rank }) => rank === round.rank)) {
-      message.round = round;
-      const shared = waiting.find((other) => tolerated.sharedValue(other, message));
-      if (shared !== undefined) message.isOptional = shared.isOptional = true;
-    }
+    for (const message of this.#unsent.filter(({ rank }) => rank === round.rank)) message.round = round;
+    this.#shareValues();
     for (const subscription of filters) this.change(subscription.filter, subscription, unacknowledged);
+  }
+
+  /** The retained messages that are yet to come, for the first time or again. */
+  #waitingValues() {
+    return [...this.#repeats, ...this.#again, ...this.#unsent].filter(({ round }) => round !== undefined);
+  }
+
+  #shareValues() {
+    const waiting = this.#waitingValues();
+    const required = waiting.filter(({ isOptional }) => !isOptional);
+    for (const earlier of waiting)
+      earlier.isOptional ||= required.some((later) => later.rank > earlier.rank && tolerated.sharedValue(earlier, later));
+  }
+
+  /** Copies of a retained message cannot be told apart, so one that was optional also counts for one that is not. */
+  #standIn({ topic, text }) {
+    const twin = this.#waitingValues().find((other) => !other.isOptional && other.topic === topic && other.text === text);
+    if (twin !== undefined) twin.isOptional = true;
   }
 
   /** Without @subscription, the filter is unsubscribed. */
@@ -63,6 +77,7 @@ export class Session {
     this.#repeats.unshift(...reader.unacknowledged);
     const state = { unsent: [...this.#unsent, ...this.#again], lastRank: this.#seen.at(-1)?.rank, isFull: reader.isFull };
     for (const round of this.#rounds) round.isBroken = !this.records && (tolerated.brokenRound(round, state) || (tolerated.unsavedAcks(end) && round.rank > this.#savedAt));
+    for (const round of this.#rounds) round.hasLeftOut = false;
     if (!tolerated.unsavedAcks(end) && !this.#rounds.some((round) => round.isBroken)) this.#savedAt = this.world.now;
     for (const message of this.#unsent) message.isOptional ||= message.step < step && !message.round && tolerated.qos0OfAbsence(message, reader);
     this.#seen.push({ note: `[${end}]` });
@@ -75,7 +90,8 @@ export class Session {
     const open = [...this.#again.filter(({ isSpare }) => !isSpare), ...this.#unsent.filter(isBroken)];
     // The retained messages come again once, however often the client had asked for them.
     const lastRounds = new Map(open.filter(({ isOptional }) => !isOptional).map(({ topic, round }) => [topic, round]));
-    const owed = open.map((message) => ({ ...message, isOptional: message.isOptional || lastRounds.get(message.topic) !== message.round }));
+    const isHidden = ({ topic }) => this.world.valuesOf(topic).some((value) => tolerated.ownValue(value, this.who, this.noLocal));
+    const owed = open.map((message) => ({ ...message, isOptional: message.isOptional || isHidden(message) || lastRounds.get(message.topic) !== message.round }));
     const allowed = this.#rounds.filter((round) => round.isBroken).flatMap((round) =>
       round.filters.flatMap((filter) => this.world.valuesOf(filter)).map((value) => ({ ...value, round, rank: round.rank, isOptional: true, isSpare: true })));
     // A value that is owed takes the place of one that is allowed, so that it may not come twice.
@@ -87,6 +103,7 @@ export class Session {
     this.#again = [...owed, ...allowed].map((message) => ({ ...message, resumedAt }));
     this.#unsent = this.#unsent.filter((message) => !isBroken(message));
     for (const message of this.#repeats) message.isOptional ||= isBroken(message);
+    this.#shareValues();
   }
 
   #isRequired(message) {
@@ -118,8 +135,9 @@ export class Session {
       if (message.resumedAt === undefined) this.#repeats = this.#overtake(this.#repeats, message, reader, 'the repeat of ');
     }
     // The state of a topic is right once its present value has come, in whichever way.
-    for (const owed of this.#again)
-      owed.isOptional ||= owed.topic === message.topic && owed.text !== message.text && this.world.wasValueSince(message, owed.resumedAt);
+    for (const owed of [...this.#again, ...this.#unsent])
+      if (owed.round !== undefined && owed.topic === message.topic && owed.text !== message.text)
+        owed.isOptional ||= this.world.wasValueSince(message, owed.resumedAt ?? this.world.now);
     this.#seen.push(message);
   }
 
@@ -139,10 +157,13 @@ export class Session {
       id === message.id && topic === message.topic && text === message.text && retain === message.retain);
     if (at < 0) return false;
     const { rank, round, isOptional } = this.#repeats[at];
-    if (!message.dup && !round?.isBroken) throw this.difference('no DUP', `got ${messageText(message)} again without DUP.`);
+    // A later SUBSCRIBE brings a retained message with the identifier that it had before.
+    if (!message.dup && round !== undefined && !this.#isRequired(this.#repeats[at])) return false;
+    if (!message.dup) throw this.difference('no DUP', `got ${messageText(message)} again without DUP.`);
     Object.assign(message, { rank, round, isOptional });
     const earlier = this.#repeats.splice(0, at + 1).slice(0, -1);
     this.#repeats.unshift(...(round?.isBroken ? earlier : this.#overtakeRepeats(earlier, message, reader)));
+    if (isOptional && round !== undefined) this.#standIn(message);
     return true;
   }
 
@@ -151,41 +172,48 @@ export class Session {
     return earlier.filter((other) => tolerated.valueAmongRepeats(other, message) || left.includes(other));
   }
 
-  /** Takes a message that may come once more at any place. */
-  #takeSpare(message) {
+  /** Returns the reason why @message may come at any place, if there is one, and the list from which to take that. */
+  #findUnplaced(message) {
+    const { topic, text, qos, retain } = message;
+    const fits = (owed) => retain && owed.topic === topic && (owed.text === text || this.world.wasValueSince(message, owed.resumedAt));
+    const again = this.#again.find((owed) => !owed.isOptional && fits(owed)) ?? this.#again.find(fits);
+    if (again !== undefined) return [again, this.#again];
+    const unsaved = this.#unsaved.find((old) => (qos > 0 || retain) && old.topic === topic && old.text === text);
+    if (unsaved !== undefined) return [unsaved, this.#unsaved];
     const origin = this.world.originOf(message);
-    const at = this.#unsaved.findIndex(({ topic, text }) => message.qos > 0 && topic === message.topic && text === message.text);
-    const isChangedValue = (old) => message.retain && tolerated.replacedRepeat(old, this.world) && origin?.rank > old.rank;
-    const [cause] = at >= 0 ? this.#unsaved.splice(at, 1) : this.#resumedWith.filter(isChangedValue);
-    if (cause === undefined) return false;
-    Object.assign(message, { rank: cause.rank, round: cause.round, resumedAt: this.world.now, isOptional: true });
+    return [this.#resumedWith.find((old) => retain && origin !== undefined && tolerated.replacedRepeat(old, origin, this.world)), []];
+  }
+
+  /** Takes @message if it needs no place. @copies are the same message in the record. */
+  #takeUnplaced(message, copies) {
+    const [reason, list] = this.#findUnplaced(message);
+    if (reason === undefined) return false;
+    const copy = copies.find(({ isOptional }) => !isOptional) ?? copies[0];
+    const { rank, round } = copy ?? reason;
+    const isOptional = list !== this.#again || copy !== undefined;
+    Object.assign(message, { rank, round, isOptional, resumedAt: reason.resumedAt ?? this.world.now });
+    // If it may be either, the record's copy is used up. The reason stays, because it fits the other one at any place.
+    if (copy !== undefined) Object.assign(copy, { key: undefined, isOptional: true });
+    if (copy === undefined) list.splice(list.indexOf(reason), 1);
+    else if (list === this.#again) reason.isOptional = true;
     return true;
   }
 
   #takeNew(message, reader) {
     const origin = this.world.originOf(message);
     const key = tolerated.comparedFields(message);
-    const at = this.#unsent.findIndex((expected) => expected.key === key && expected.rank <= this.world.now);
-    const isInTurn = at >= 0 && this.#blocker(this.#unsent.slice(0, at), this.#unsent[at], reader) === undefined;
-    if (!isInTurn && (this.#takeAgain(message) || this.#takeSpare(message))) return;
-    if (at < 0 && tolerated.ownWill(message, origin, this.who)) {
+    const copies = this.#unsent.filter((expected) => expected.key === key && expected.rank <= this.world.now);
+    if (this.#takeUnplaced(message, copies)) return;
+    if (copies.length === 0 && tolerated.ownWill(message, origin, this.who)) {
       message.rank = origin.rank;
       return;
     }
-    if (at < 0) throw this.#unexpected(message);
-    Object.assign(message, { rank: this.#unsent[at].rank, round: this.#unsent[at].round });
+    if (copies.length === 0) throw this.#unexpected(message);
+    const [{ rank, round, isOptional }] = copies;
+    const at = this.#unsent.indexOf(copies[0]);
+    Object.assign(message, { rank, round });
     this.#unsent = [...this.#overtake(this.#unsent.slice(0, at), message, reader, ''), ...this.#unsent.slice(at + 1)];
-  }
-
-  #takeAgain(message) {
-    const fits = ({ topic, text, resumedAt }) =>
-      message.retain && topic === message.topic && (text === message.text || this.world.wasValueSince(message, resumedAt));
-    const required = this.#again.findIndex((owed) => !owed.isOptional && fits(owed));
-    const at = required >= 0 ? required : this.#again.findIndex(fits);
-    if (at < 0) return false;
-    const [{ rank, round, resumedAt }] = this.#again.splice(at, 1);
-    Object.assign(message, { rank, round, resumedAt });
-    return true;
+    if (isOptional && round !== undefined) this.#standIn(message);
   }
 
   #unexpected(message) {
@@ -199,16 +227,14 @@ export class Session {
   }
 
   #mayFollow(other, message, reader) {
-    return tolerated.anyOrder(other, message) || tolerated.qos0Waits(other, message) || tolerated.qos0Passes(message, other, reader);
-  }
-
-  #blocker(earlier, message, reader) {
-    return earlier.find((other) => !this.#mayFollow(other, message, reader) && this.#isRequired(other));
+    return tolerated.anyOrder(other, message) || tolerated.qos0Waits(other, message) ||
+      tolerated.qos0Passes(message, other, [...this.#repeats, ...this.#again, ...this.#unsent], reader);
   }
 
   /** @message has come before all of @earlier. Returns those that may still come. */
   #overtake(earlier, message, reader, what) {
-    const blocker = this.#blocker(earlier, message, reader);
+    const blocker = earlier.find((other) => !this.#mayFollow(other, message, reader) && this.#isRequired(other));
+    for (const other of earlier) if (tolerated.replacedValue(other, this.world)) other.round.hasLeftOut = true;
     if (blocker === undefined) return earlier.filter((other) => this.#mayFollow(other, message, reader));
     const kind = what === '' ? (blocker.round ? 'value overtaken' : 'overtaken') : 'repeat overtaken';
     throw this.difference(kind, `got ${messageText(message)}, but Mosquitto first sends ${what}${messageText(blocker)}.`);

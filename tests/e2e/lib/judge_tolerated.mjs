@@ -1,26 +1,30 @@
 // Every difference between Dunlin and Mosquitto that mqtt_judge.mjs tolerates. Nothing else may differ.
 // The `rank` of a message is the moment of its publish, or of the SUBSCRIBE that made it come as a retained one.
+import { matches } from './judge_world.mjs';
 
 const FIRST_WINDOW = 20;
 
 /** Differences in what a client gets. */
 export const tolerated = {
-  /** The copies for overlapping filters come in any order, and so do the retained messages of one SUBSCRIBE. */
-  anyOrder: (one, other) => one.rank === other.rank,
+  /** The copies for overlapping filters come in any order, and so do retained messages among themselves. */
+  anyOrder: (one, other) => one.rank === other.rank || (one.round !== undefined && other.round !== undefined),
 
   /** A retained message that is replaced before its turn is left out. Its replacement is expected like any message. */
   replacedValue: (message, world) => message.round !== undefined && world.changedSince(message.topic, message.resumedAt ?? message.rank),
 
   /** Mosquitto lets QoS 0 pass a full window at once. In Dunlin it keeps its place at first, */
   qos0Waits: (waiting, earlier) => waiting.qos === 0 && earlier.qos > 0 && earlier.rank < waiting.rank,
-  /** and passes after a second. */
-  qos0Passes: (passing, waiting, reader) => passing.qos === 0 && waiting.qos > 0 && reader.mayHaveBeenFull,
+  /** and after a second it passes all that the window holds back, with the QoS 0 that is behind that in its filter. */
+  qos0Passes: (passing, waiting, unsent, reader) =>
+    passing.qos === 0 && reader.mayHaveBeenFull && (waiting.qos > 0 || unsent.some(({ qos, rank }) => qos > 0 && rank <= waiting.rank)),
   /** If the connection ends while it waits, it belongs to the absence. */
   qos0OfAbsence: (message, reader) => message.qos === 0 && reader.isFull,
 
   /** A connection that breaks inside the retained messages of a SUBSCRIBE gets all of them again when it resumes.
-   *  With a full window, a client cannot tell whether the last of them has ended the round. */
-  brokenRound: (round, { unsent, lastRank, isFull }) => unsent.some((message) => message.round === round) || (isFull && lastRank === round.rank),
+   *  With a full window, a client cannot tell whether the last of them has ended the round. One that has left out a
+   *  replaced message lasts until after the replacement. */
+  brokenRound: (round, { unsent, lastRank, isFull }) =>
+    unsent.some((message) => message.round === round) || (isFull && lastRank === round.rank) || round.hasLeftOut,
 
   /** An unacknowledged message is not repeated if its subscription has ended, or now has QoS 0. */
   endedSubscription: (newQos) => newQos === undefined || newQos === 0,
@@ -31,14 +35,16 @@ export const tolerated = {
   /** A client's own will falls between two of its connections. With QoS 0, either broker may send it or not. */
   ownWill: (message, origin, who) => message.qos === 0 && Boolean(origin?.isWill) && origin.who === who,
 
-  /** If an unacknowledged retained message has been replaced, those that changed since its SUBSCRIBE come once more. */
-  replacedRepeat: (repeat, world) => repeat.round !== undefined && world.changedSince(repeat.topic, repeat.rank),
+  /** If an unacknowledged retained message has been replaced, those with QoS 0 that have changed since its SUBSCRIBE come. */
+  replacedRepeat: (repeat, value, world) =>
+    repeat.round !== undefined && world.changedSince(repeat.topic, repeat.rank) && value.qos === 0 && value.rank > repeat.rank,
 
   /** Among the repeats, a retained message has the place of its publish, not that of its SUBSCRIBE. */
   valueAmongRepeats: (one, other) => one.round !== undefined || other.round !== undefined,
 
-  /** A retained message that still waits for the client comes only once, though the client subscribes again. */
-  sharedValue: (waiting, next) => waiting.round !== undefined && waiting.topic === next.topic && waiting.text === next.text,
+  /** A retained message that waits twice for one filter, because the client has subscribed again, may come only once. */
+  sharedValue: (earlier, later) => earlier.topic === later.topic && earlier.text === later.text && earlier.round !== later.round &&
+    Boolean(earlier.round?.filters.some((filter) => matches(filter, later.topic) && later.round?.filters.includes(filter))),
 
   /** Without a DISCONNECT, the next connection may begin before the last acknowledgements have been saved. */
   unsavedAcks: (end) => end !== 'a DISCONNECT',
