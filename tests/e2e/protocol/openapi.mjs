@@ -22,7 +22,7 @@ story('it has every method, each with an example that works', async () => {
   for (const { path, operationId, requestBody } of operations) {
     const body = JSON.stringify(requestBody.content['application/json'].example);
     const res = await request(peer.url + path, { method: 'POST', body, headers: { 'X-API-Key': KEY } });
-    assert.equal(res.json().error?.code, { voters_forget: 107, sessions: atEdge ? 108 : undefined }[operationId], operationId);
+    assert.equal(res.json().error?.code, { voters_forget: 107, ...(atEdge && { sessions: 108, sessions_usage: 108 }) }[operationId], operationId);
   }
 });
 
