@@ -56,6 +56,8 @@ class Traveller {
     this.filters = task.splitsFilters && i % 3 !== 0 ? SPLIT_FILTERS : ['load/#'];
     const client = device(this.who, i, 'online', { clean: false, properties: { sessionExpiryInterval: 7 * 86_400 } });
     this.client = client;
+    // MQTT.js emits 'connect' only after it has repeated its publishes, and messages may come before that.
+    client.on('packetreceive', ({ cmd }) => cmd === 'connack' && this.connection++);
     client.on('connect', () => this.#arrive());
     client.on('close', () => {
       this.isUp = false;
@@ -70,7 +72,6 @@ class Traveller {
 
   #arrive() {
     this.isUp = true;
-    this.connection++;
     // A cluster that has lost its latest writes may have the session without its subscription.
     if (!this.isSubscribed || task.mayForget)
       this.client.subscribe(this.filters, { qos: 1 }, (error) => (this.isSubscribed ||= !error));
