@@ -122,6 +122,11 @@ void session_save(struct session_run *run, const struct session_entry *e)
 
 /* ---- lending ---- */
 
+static bool is_busy(const struct session_sub *sub)
+{
+    return sub->member != NULL && sub->member->busy % 2 != 0;
+}
+
 /* Finds the first connected members, and returns their number. */
 static uint32_t choose_members(const struct session_share *share, bool with_busy,
                                struct session_sub *out[SESSION_SLOTS + 1])
@@ -129,7 +134,7 @@ static uint32_t choose_members(const struct session_share *share, bool with_busy
     uint32_t count = 0;
     DUN_LIST_EACH (sub, &share->members, struct session_sub, in_share) {
         if (sub->state->record->owner == NULL) break;
-        if (!with_busy && sub->member != NULL && sub->member->busy % 2 != 0) continue;
+        if (!with_busy && is_busy(sub)) continue;
         uint32_t i = count;
         for (; i != 0 && session_member_precedes(sub, out[i - 1]); i--)
             out[i] = out[i - 1];
@@ -153,12 +158,14 @@ static void tell_holder(struct session_run *run, enum session_entry_type type,
 
 static void lend(struct session_run *run, struct session_share *share)
 {
-    struct session_sub *members[SESSION_SLOTS + 1];
-    uint32_t count = choose_members(share, false, members);
-    if (count == 0) count = choose_members(share, true, members);
+    struct session_sub *members[SESSION_SLOTS + 1], *idle[SESSION_SLOTS + 1];
+    uint32_t count = choose_members(share, true, members);
+    uint32_t idle_count = choose_members(share, false, idle), dealt = 0;
     for (uint32_t i = 0; i < SESSION_SLOTS; i++) {
         struct session_slot *slot = &share->slots[i];
         struct session_sub *next = count == 0 ? NULL : members[i * count / SESSION_SLOTS];
+        /* A busy member's slots have work, so each idle member gets some. The last ones may have no others. */
+        if (idle_count != 0 && is_busy(next)) next = idle[idle_count - 1 - dealt++ % idle_count];
         if (slot->sent_to > run->head) slot->sent_to = run->head;
         if (slot->holder == next || slot->is_recalled) continue;
         if (rules_slot_waits_for_return(slot->holder != NULL)) {

@@ -2,7 +2,7 @@
  * (1) A position only grows, so commands that save one may be repeated and reordered.
  * (2) A slot has at most one holder. It is lent again once that one has returned it, or has lost its
  *     connection. So only a broken connection makes a share repeat messages.
- * (3) A busy member gets no slots, unless all connected members are busy. */
+ * (3) A busy member gets no slots, unless all connected members are busy. The others keep theirs. */
 #ifndef DUN_STORE_SESSIONS_SUBS_H
 #define DUN_STORE_SESSIONS_SUBS_H
 

@@ -150,6 +150,23 @@ static void a_broken_connection_frees_its_slots_at_their_saved_positions(void **
                     n->seq == (n->slot == 0 ? head - 1 : first));
 }
 
+static void the_slots_of_a_busy_member_are_dealt_to_all_others(void **state)
+{
+    enum { MEMBERS = 4, EACH = SESSION_SLOTS / MEMBERS };
+    struct sx *x = *state;
+    uint32_t dealt[MEMBERS + 1] = {0};
+    for (uint64_t conn = 0; conn <= MEMBERS; conn++)
+        assert_int_equal(join(x, conn == 0 ? MEMBERS + 1 : conn, 0), DUN_OK);
+    sx_do(x, SX_ENTRY(DETACH, .conn = MEMBERS + 1));
+    sx_do(x, SX_ENTRY(BUSY, .conn = MEMBERS, .id = 1, .options = 1));
+    assert_int_equal(sx_count(x, SESSION_RECALLED), EACH);
+    for (uint32_t slot = SESSION_SLOTS - EACH; slot < SESSION_SLOTS; slot++) {
+        save_slot(x, MEMBERS, slot, 2, sx_head(x), SESSION_RETURNS);
+        dealt[sx_notice(x, SESSION_LENT).conn]++;
+    }
+    assert_true(dealt[1] >= 2 && dealt[2] >= 2 && dealt[3] >= 2 && dealt[MEMBERS] == 0);
+}
+
 static void a_share_lasts_as_long_as_a_members_session(void **state)
 {
     struct sx *x = *state;
@@ -218,6 +235,7 @@ int main(void)
         SX_TEST(forgotten_channels_are_no_rollback),
         SX_TEST(a_slot_moves_only_when_its_holder_returns_it),
         SX_TEST(a_broken_connection_frees_its_slots_at_their_saved_positions),
+        SX_TEST(the_slots_of_a_busy_member_are_dealt_to_all_others),
         SX_TEST(a_share_lasts_as_long_as_a_members_session),
         SX_TEST(a_share_belongs_to_one_user),
         SX_TEST(a_full_share_lends_each_slot_to_another_member),
