@@ -6,6 +6,7 @@ import { dunlin, pick } from '../lib/env.mjs';
 import { channelOf, mqttClient, planMqtt, startMqtt, VERSIONS } from '../lib/mqtt.mjs';
 import { anyOf, persistent, Receiver, Sender } from '../lib/mqtt_devices.mjs';
 import { CONFIG, insistentClient, primaryOf, range } from '../lib/mqtt_faults.mjs';
+import { strictCheck } from '../lib/open_faults.mjs';
 import { run, scratchDir, story } from '../lib/peers.mjs';
 import { settled, startAll, succeeds } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
@@ -184,8 +185,11 @@ story('sessions resume after all peers were killed, and from a backup', async ()
 
   const fromBackup = await leaveSessions(n3, 'saved');
   const till = await mqttClient(n3, persistent('till', 5));
-  till.send({ cmd: 'publish', topic: 'sales', payload: 'old', qos: 2, messageId: 1 });
-  await till.take('pubrec');
+  const sale = (payload, messageId) => ({ cmd: 'publish', topic: 'sales', payload, qos: 2, messageId });
+  for (const messageId of [1, 2]) {
+    till.send(sale('old', messageId));
+    await till.take('pubrec');
+  }
   const file = `${n3.dir}.backup`;
   // A data directory may lag behind the commits, so the test waits for a backup with a later message.
   await (await mqttClient(n3)).publish('mark', 'in the backup');
@@ -195,16 +199,27 @@ story('sessions resume after all peers were killed, and from a backup', async ()
     await store('restore', copy, file, '--replace');
     return (await store('salvage', copy)).includes(channelOf('mark'));
   });
-  till.send({ cmd: 'pubrel', messageId: 1 });
-  await till.take('pubcomp');
+  for (const messageId of [1, 2]) {
+    till.send({ cmd: 'pubrel', messageId });
+    await till.take('pubcomp');
+  }
   await mqttClient(n1, persistent('newer', 5));
   await cluster.killAll();
   for (const peer of cluster.peers) await store('restore', peer.dir, file, '--replace');
   await cluster.start();
   await fromBackup(n1);
-  // The backup has this publish's identifier as unreleased.
-  await (await insistentClient(n2, persistent('till', 5))).publish('sales', 'new', { qos: 2 });
-  assert.equal((await historyOf(n2, channelOf('sales'))).messages.size, 2);
+  // The backup has the identifiers of these publishes as unreleased.
+  const restored = await insistentClient(n2, persistent('till', 5));
+  const salesAfter = async (packet) => {
+    restored.send(packet);
+    await restored.take('pubrec');
+    return (await historyOf(n2, channelOf('sales'))).messages.size;
+  };
+  assert.equal(await salesAfter(sale('new', 1)), 3);
+  // The first copy of this one died with the cluster.
+  const sales = await salesAfter({ ...sale('new', 2), dup: true });
+  if (sales !== 4) await n2.logged(/mqtt_skipped client="till" .*topic="sales"/);
+  strictCheck('e2e/mqtt_kills/reused_identifier', () => assert.equal(sales, 4, 'a new publish with DUP is lost'));
   assert.ok(!(await mqttClient(n1, persistent('newer', 5))).connack.sessionPresent);
 });
 

@@ -10,6 +10,9 @@ enum {
     TAG_HAS_REPLY = TAG_MASK + 1 /* a publish with QoS 0 has the tag 0 */
 };
 
+static const struct mqtt_problem DOUBTFUL_REPEAT = {
+    MQTT_SUCCESS, "a publish counts as a repeat, because a restored session has its identifier"};
+
 struct reply {
     struct mqtt_problem problem;
     uint16_t id;
@@ -134,6 +137,7 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
     if (may_repeat && c->work != NULL && dun_u16_set_has(&c->work->unreleased, p->id)) {
         /* It is a repeat, unless the first copy is about to be refused. */
         if (c->unanswered != 0) return false;
+        if (c->doubts_unreleased) mqtt_log(c, "mqtt_skipped", m.topic, DOUBTFUL_REPEAT);
         settle(c, owe_reply(c, MQTT_PUBREC, p->id), (struct mqtt_problem){0});
         return true;
     }
