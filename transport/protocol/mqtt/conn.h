@@ -81,7 +81,7 @@ struct mqtt_conn {
     struct dun_rate_window commands;
     uint32_t expiry_s;                  /* not 0: its session is persistent */
     uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
-    uint32_t saves; /* those in the worker's commands that say that no values are owed */
+    uint32_t saves;                     /* its uncommitted saves that say that no values are owed */
     uint16_t keep_alive_s, window_max, sub_count;
     uint16_t window_limit, acks, acks_s; /* see window.c */
     uint16_t unanswered;                 /* requests to the cluster */
@@ -95,6 +95,7 @@ struct mqtt_conn {
     bool has_will : 1;
     bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */
     bool has_new_expiry : 1;                  /* from its DISCONNECT */
+    bool was_stalled : 1;                     /* its last acknowledgement ended a stall */
     bool doubts_unreleased : 1; /* those of its resumed session come from before a new epoch */
     bool awaits_session : 1, is_resumed : 1; /* see connect.c */
 };

@@ -16,6 +16,9 @@ enum mqtt_mutation {
     MUTATION_VALUES_LEFT_OUT,
     MUTATION_GIVEN_UP_ONCE,
     MUTATION_SUBSCRIBE_PASSES_SAVES,
+    MUTATION_WINDOW_OUTLASTS_PAUSE,
+    MUTATION_WINDOW_IGNORES_KEEP_ALIVE,
+    MUTATION_STALL_FORGOTTEN,
     MQTT_MUTATION_END
 };
 
@@ -77,6 +80,24 @@ static inline bool rules_given_up_stays_listed(void)
 static inline bool rules_subscribe_follows_saves(bool has_uncommitted)
 {
     return has_uncommitted && !DUN_MUTATE(MUTATION_SUBSCRIBE_PASSES_SAVES);
+}
+
+/* After a pause, the client's earlier speed says little about its next messages. */
+static inline bool rules_window_starts_again(bool has_paused)
+{
+    return has_paused && !DUN_MUTATE(MUTATION_WINDOW_OUTLASTS_PAUSE);
+}
+
+/* A PINGRESP waits behind the window, and libraries wait for it for half of their keep alive, or longer. */
+static inline bool rules_window_fits_keep_alive(bool is_short)
+{
+    return is_short && !DUN_MUTATE(MUTATION_WINDOW_IGNORES_KEEP_ALIVE);
+}
+
+/* A slow member borrows slots after each acknowledgement, and would keep their work from the others. */
+static inline bool rules_stalled_member_gives_way(bool was_stalled)
+{
+    return was_stalled && !DUN_MUTATE(MUTATION_STALL_FORGOTTEN);
 }
 
 #endif

@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/window.h"
 
 #include "transport/protocol/mqtt/order.h"
+#include "transport/protocol/mqtt/rules.h"
 
 enum {
     WORK_MAX_S = 4, /* the window holds at most so many seconds of work */
@@ -63,11 +64,16 @@ static void set_limit(struct mqtt_conn *c, uint32_t limit)
     c->window_limit = (uint16_t)(limit < MQTT_WINDOW_MAX ? limit : MQTT_WINDOW_MAX);
 }
 
-/* Libraries wait for a PINGRESP for half of their keep alive, or longer. */
 static uint32_t work_seconds(const struct mqtt_conn *c)
 {
     uint32_t quarter_s = (c->keep_alive_s + 3U) / 4;
-    return quarter_s == 0 || quarter_s > WORK_MAX_S ? WORK_MAX_S : quarter_s;
+    bool is_short = quarter_s != 0 && quarter_s < WORK_MAX_S;
+    return rules_window_fits_keep_alive(is_short) ? quarter_s : WORK_MAX_S;
+}
+
+static bool has_stalled(const struct mqtt_conn *c)
+{
+    return c->work->full_ms != 0 && c->session->hub->now_ms - c->work->full_ms >= PATIENCE_MS;
 }
 
 static void count_ack(struct mqtt_conn *c)
@@ -81,20 +87,23 @@ static void count_ack(struct mqtt_conn *c)
     }
     if (c->acks < MQTT_WINDOW_MAX) c->acks++;
     if (work_s * c->acks > c->window_limit) set_limit(c, work_s * c->acks);
+    c->was_stalled = has_stalled(c);
     c->work->full_ms = 0;
 }
 
 bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
 {
     struct session *s = c->session;
-    /* After a pause, the client's earlier speed says little about its next messages. */
-    if ((c->work == NULL || c->work->window_count == 0) &&
-        (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1)
+    bool is_empty = c->work == NULL || c->work->window_count == 0;
+    if (rules_window_starts_again(is_empty && (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1))
         c->window_limit = c->acks = 0;
     if (mqtt_window_has_room(c)) return true;
     if (c->work->full_ms == 0) c->work->full_ms = s->hub->now_ms;
-    if (mqtt_sub_is_shared(ms) && ms->position->blocked_ms == 0)
+    if (mqtt_sub_is_shared(ms) && ms->position->blocked_ms == 0) {
         ms->position->blocked_ms = s->hub->now_ms;
+        if (rules_stalled_member_gives_way(c->was_stalled))
+            mqtt_position_set_busy(ms->position, true);
+    }
     if (s->due_s > session_now_s(s->hub) + 1) session_arm(s, session_now_s(s->hub) + 1);
     mqtt_order_block(c, ms);
     return false;
@@ -102,8 +111,8 @@ bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
 
 /* ---- members of shares ---- */
 
-/* A member is busy once its window has held it back for a second. It takes work again when it has caught up,
- * and has emptied half of its window. Returns true if it has just become busy. */
+/* A member is busy once its window has held it back for a second, or at once after a stall. It takes work again
+ * when it has caught up, and has emptied half of its window. Returns true if it has just become busy. */
 static bool judge_member(const struct mqtt_conn *c, struct mqtt_position *p)
 {
     const struct sub *cursor = p->sub->cursor;
@@ -128,8 +137,7 @@ bool mqtt_window_tick(struct mqtt_conn *c)
         gives_way |= judge_member(c, ms->position);
         goes_on |= ms->position->blocked_ms != 0 || mqtt_position_is_busy(ms->position);
     }
-    if (!is_blocked || w->full_ms == 0 || c->session->hub->now_ms - w->full_ms < PATIENCE_MS)
-        return goes_on;
+    if (!is_blocked || !has_stalled(c)) return goes_on;
     if (!gives_way) set_limit(c, GROWTH * mqtt_window_size(c));
     mqtt_order_requeue(c, true);
     return true;

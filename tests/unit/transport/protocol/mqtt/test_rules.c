@@ -427,6 +427,38 @@ static void a_short_keep_alive_has_a_small_window(void **state)
     assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
 }
 
+static size_t take_all(struct fx_client *c)
+{
+    size_t count = 0;
+    run(true);
+    for (uint8_t payload; c->got.len != 0; run(true))
+        while (take_letter(c, &payload))
+            count++;
+    return count;
+}
+
+static void a_member_that_has_stalled_takes_one_job_at_a_time(void **state)
+{
+    enum { JOBS = 64 };
+    (void)state;
+    struct fx_client *quick = member("10 ('MQTT' 04 02 0000 'quick')");
+    struct fx_client *slow = connect_lamp("10 ('MQTT' 05 02 0000 (21 0001) 'slow')", "20");
+    say(slow, "82 (0001 () '$share/g/a' 01)");
+    run(true);
+    expect(quick, "90 (0001 01)");
+    slow->got.len = 0;
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < JOBS; i++)
+            fx_publish(f, "@t:a", "1");
+        size_t taken = take_all(quick);
+        /* Only the first stall has to be waited for. */
+        if (round == 0) fx_time(f, 2000);
+        assert_int_equal(taken + take_all(quick), JOBS - 1);
+        acknowledge(slow, expect(slow, "32 ('a' 0000 () 31)"));
+        run(true);
+    }
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -468,12 +500,14 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_value_that_changes_in_a_round_arrives, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_save_may_overtake_the_return_of_a_slot, set_up, tear_down),
     cmocka_unit_test_setup_teardown(no_earlier_save_undoes_a_subscribe, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(the_window_starts_small_again_after_a_pause, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_short_keep_alive_has_a_small_window, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_member_that_has_stalled_takes_one_job_at_a_time, set_up,
+                                    tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
                                     tear_down),
     cmocka_unit_test_setup_teardown(a_connection_may_close_while_an_unsubscribe_waits, set_up,
                                     tear_down),
-    cmocka_unit_test_setup_teardown(the_window_starts_small_again_after_a_pause, set_up, tear_down),
-    cmocka_unit_test_setup_teardown(a_short_keep_alive_has_a_small_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(subscribing_again_keeps_an_owed_value, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_subscription_begins_at_its_read_barrier, set_up, tear_down)};
 
