@@ -14,6 +14,7 @@ import { until } from '../lib/wait.mjs';
 const OPTIONS = { config: CONFIG, tree: { history_size: 1_000_000 } };
 // This is longer than the second after which a peer saves positions.
 const SLOW_MS = 1300;
+const WINDOW = 1024;
 
 /** Senders of both versions and QoS levels, and the receivers that a story adds. */
 class Load {
@@ -30,9 +31,9 @@ class Load {
   }
 
   /** As until(), but gives up as soon as a device has seen a fault. */
-  async until(what, condition) {
+  async until(what, condition, moreMs = 0) {
     const fault = () => this.devices.find((device) => device.fault)?.fault;
-    await until(what, 60_000, () => fault() ?? condition());
+    await until(what, 60_000 + moreMs, () => fault() ?? condition());
     assert.ifError(fault());
   }
 
@@ -70,12 +71,14 @@ class Load {
     let repeats = 0;
     for (const group of groups) {
       const got = () => group.flatMap((receiver) => receiver.got);
+      // A slow receiver takes one window in SLOW_MS. Each new connection starts with a small one, so kills leave it far behind.
+      const backlogMs = Math.floor(Math.max(all.length - got().length, 0) / WINDOW) * SLOW_MS;
       await this.until(`${group.map(({ id }) => id)} got everything`, () => {
         const keys = new Set(got().map(String));
         const missing = all.filter((key) => !keys.has(key));
         assert.equal(missing.length, 0, `${missing.length} of ${all.length} are missing: ${missing.slice(0, 8).join(' ')}`);
         return true;
-      });
+      }, backlogMs);
       repeats += got().length - all.length;
     }
     console.log(`${all.length} messages, ${repeats} repeated deliveries`);
