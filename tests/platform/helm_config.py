@@ -123,7 +123,7 @@ def check_import():
     (folder / "secrets.yaml").write_text(
         json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "old"}, "stringData": old})
     )
-    blocks = re.findall(r"```sh\n(.*?)```", (REPOSITORY / "cmd/dunlin/import/README.md").read_text(), re.S)
+    blocks = re.findall(r"```sh\n(.*?)```", (REPOSITORY / "docs/reference/importer.md").read_text(), re.S)
     (block,) = (block for block in blocks if "helm install" in block)
     run("kubectl", "config", "set-context", "--current", f"--namespace={NAMESPACE}")
     printed = run("sh", "-e", input=block, cwd=folder, env=os.environ | {"PATH": f"{BIN}:{os.environ['PATH']}"})

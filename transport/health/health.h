@@ -20,7 +20,7 @@ struct health {
 void health_judge(struct dun_slice status, struct health *out);
 void health_deinit(struct health *v);
 enum finding_level health_level(const struct health *v);
-/* Writes the member "health"; transport/protocol/admin/README.md has its fields. */
+/* Writes the member "health"; docs/reference/admin.md has its fields. */
 void health_write(const struct health *v, struct json_obj *out);
 
 #endif

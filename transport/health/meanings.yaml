@@ -20,7 +20,7 @@
   meaning: Every ready peer is [drained](../run/operations.md#drain-a-peer), so no peer takes clients.
 - code: certificate_expired
   meaning: >-
-    A [certificate that is needed](../../transport/tls/README.md#expiry-of-certificates) in `client.tls.cert` or
+    A [certificate that is needed](tls.md#expiry-of-certificates) in `client.tls.cert` or
     a `client_ca` has expired, or is not valid yet.
 - code: voter_missing
   meaning: >-
@@ -105,7 +105,7 @@
     them](../../transport/hub/limits.md#channels-at-an-edge), so the edge begins to refuse new channels.
 - code: certificate_expiring
   meaning: >-
-    A [certificate that is needed](../../transport/tls/README.md#expiry-of-certificates) expires within 7 days, and is
+    A [certificate that is needed](tls.md#expiry-of-certificates) expires within 7 days, and is
     in the last quarter of its lifetime.
 - code: changing
   meaning: A change of voters is under way.

@@ -1,5 +1,5 @@
 // Centrifugo and a peer get the same commands, API calls, tokens and backend answers. Whatever differs in
-// their replies has to be in the table of tests/e2e/centrifugo/README.md, and whatever is in the table has to differ.
+// their replies has to be in the table of docs/reference/centrifugo.md, and whatever is in the table has to differ.
 // DUN_CENTRIFUGO names its program, if Go is not to build it. DUN_CASES is an expression that selects cases.
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
@@ -58,7 +58,7 @@ async function compareAll(cases) {
 
 /** The first cells of the table under "Differences". */
 function documented() {
-  const section = readFileSync(join(root, 'tests/e2e/centrifugo/README.md'), 'utf8');
+  const section = readFileSync(join(root, 'docs/reference/centrifugo.md'), 'utf8');
   const rows = section.split('\n').filter((line) => line.startsWith('| ')).slice(1).map((line) => line.split(' | '));
   for (const cells of rows) assert.ok(cells.length === 4 && cells[3].length > 4, `no reason is given: ${cells[0]}`);
   return rows.map(([subject]) => subject.slice(2));

@@ -1,4 +1,4 @@
-// For each row of the table in tests/e2e/centrifugo/README.md, the differences that it covers. A difference is a line
+// For each row of the table in docs/reference/centrifugo.md, the differences that it covers. A difference is a line
 // `CASE | .PATH: THEIRS / OURS`. Each pattern has to match at least one.
 
 /** In the cases that @name matches, at a path that ends with @path, our value begins with @ours. */

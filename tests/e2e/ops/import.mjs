@@ -451,7 +451,7 @@ story('a file of another kind is named, and nothing is printed', async () => {
 });
 
 story('the environment file of the manual is imported', async () => {
-  const page = readFileSync(new URL('../../../cmd/dunlin/import/README.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/reference/importer.md', import.meta.url), 'utf8');
   const it = await imported(['-'], { input: /## Environment files[^]*?```sh\n([^]*?)```/.exec(page)[1] });
   assert.equal(it.status, 0, it.stderr);
   assert.match(it.yaml, /connect_url: "http:\/\/app:3000\/connect"[^]*name: chat\n {4}presence: true/);

@@ -1,4 +1,4 @@
-// Runs every row of the tables in transport/hub/access/rights.md on every transport, with
+// Runs every row of the tables in docs/reference/rights.md on every transport, with
 // and without client.insecure. The expected results are read from that page, so the two cannot differ.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -464,19 +464,19 @@ const INSECURE = {
 
 function outcomeOf(cell) {
   const outcome = /^(?:error (?=1\d\d$)|HTTP (?=4\d\d$)|close code (?=3\d{3}$))(\d+)/.exec(cell)?.[1] ?? OUTCOMES[cell];
-  assert.ok(outcome, `transport/hub/access/rights.md has the unknown outcome "${cell}"`);
+  assert.ok(outcome, `docs/reference/rights.md has the unknown outcome "${cell}"`);
   return outcome;
 }
 
 /** [{ row, secure, insecure }], each of the last two with a cell for each of KINDS. */
 function readTable() {
-  const page = readFileSync(new URL('../../../transport/hub/access/rights.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/reference/rights.md', import.meta.url), 'utf8');
   const lines = page.match(/^\| (?!situation ).*/gm);
   return lines.map((line) => {
     const [row, ...cells] = line.split('|').slice(1, -1).map((cell) => cell.trim());
     const secure = cells.slice(0, 3).map(outcomeOf);
     const changed = INSECURE[cells[3]];
-    assert.ok(changed, `transport/hub/access/rights.md has the unknown outcome "${cells[3]}"`);
+    assert.ok(changed, `docs/reference/rights.md has the unknown outcome "${cells[3]}"`);
     return { row, secure, insecure: secure.map((cell, i) => (cell === '–' ? cell : (changed[i] ?? cell))) };
   });
 }
@@ -490,7 +490,7 @@ async function runCase({ peers, transport, scenario, want, name }) {
   return String(got) === want ? '' : `${name} ${JSON.stringify(transport)}: documented ${want}, got ${got}`;
 }
 
-story('every transport grants what transport/hub/access/rights.md says', async () => {
+story('every transport grants what docs/reference/rights.md says', async () => {
   const table = readTable();
   assert.deepEqual(table.map(({ row }) => row), Object.keys(ROWS));
   const cases = [];
