@@ -102,7 +102,7 @@
 - code: edge_channels_full
   meaning: >-
     An edge's open channels take three quarters of the [memory that its voter grants
-    them](../../transport/hub/limits.md#channels-at-an-edge), so the edge begins to refuse new channels.
+    them](limits.md#channels-at-an-edge), so the edge begins to refuse new channels.
 - code: certificate_expiring
   meaning: >-
     A [certificate that is needed](tls.md#expiry-of-certificates) expires within 7 days, and is

@@ -63,7 +63,7 @@
     if the peer is behind NAT.
 - key: replication.max_inflight
   meaning: >-
-    How many uncommitted publishes one [group](../start/concepts.md#groups-primaries-and-eras) may have, at most 1,024.
+    How many uncommitted publishes one [group](guarantees.md#groups-primaries-and-eras) may have, at most 1,024.
     While that many of a peer's publishes to one group are waiting, the peer refuses more with error 111 (too many
     requests).
 - key: admin.listen
@@ -134,7 +134,7 @@
   meaning: The private key itself, in place of `client.tls.key`, if you have only one certificate.
 - key: client.tls.ktls
   meaning: >-
-    With `auto`, the peer [hands the encryption](../run/configuration.md#tls) of client connections to the Linux kernel
+    With `auto`, the peer [hands the encryption](tls.md#kernel-tls) of client connections to the Linux kernel
     (kernel TLS).
 - key: client.compression
   meaning: >-
@@ -537,7 +537,7 @@
   meaning: >-
     How many channels the clients of one peer may create in this namespace per minute, in total. Beyond that, a publish
     to a new channel gets error 106. If a few users took most of them, the others get [a
-    reserve](../../transport/hub/limits.md#the-quota-of-new-channels). [New patterns count too](limits.md#publishing).
+    reserve](limits.md#the-quota-of-new-channels). [New patterns count too](limits.md#publishing).
     The HTTP API is exempt.
 - option: allowed_delta_types
   meaning: >-
