@@ -35,6 +35,16 @@ def to_users(mode: str, ours: str, target: float | None) -> list[Comparison]:
     ]
 
 
+def from_python(style: str) -> list[Comparison]:
+    load, ours, where = f"64 callers, {style}", "dunlin3+key always", {"style": style}
+    return [
+        Comparison("W7p", "Publishes from Python per CPU-second of the servers", ALWAYS, load, "acked_cpu_s", ours,
+                   WITH_REDIS, where, target=2),
+        Comparison("W7p", "CPU time of the Python process for a publish", ALWAYS, load, "python_us", ours, WITH_REDIS,
+                   where, target=1, lower_is_better=True, unit="µs"),
+    ]
+
+
 def idle_tls(rivals: tuple[str, ...], target: float | None) -> Comparison:
     return Comparison("W3t", "Memory of an idle TLS connection", MEMORY, "10,000 clients", "rss_bytes_conn", "dunlin1",
                       rivals, target=target, lower_is_better=True, unit="bytes")
@@ -100,9 +110,13 @@ TARGETS = [
                unit="ms"),
 ]
 
-# The manual's run leaves this workload out, so its target is only printed.
-FLEET = Comparison("W17", "Time until a fleet of MQTT devices is online", ALWAYS, "100,000 devices", "seconds",
-                   "dunlin3+edges+key always", (), {"clients": 100000}, 60, lower_is_better=True, unit="s")
+# The manual's run leaves these workloads out, so their targets are only printed.
+ONLY_PRINTED = [
+    *from_python("asyncio"),
+    *from_python("threads"),
+    Comparison("W17", "Time until a fleet of MQTT devices is online", ALWAYS, "100,000 devices", "seconds",
+               "dunlin3+edges+key always", (), {"clients": 100000}, 60, lower_is_better=True, unit="s"),
+]
 
 OTHERS = [
     *publishes(PER_CPU, "acked_cpu_s", "always", dict.fromkeys((1, 64, 256))),

@@ -17,6 +17,8 @@ const (
 	undeliveredMax = 2000
 )
 
+func userChannel(user int) string { return fmt.Sprintf("user.%d", user) }
+
 // Calls is how the backend publishes.
 type Calls struct {
 	batch       int // messages in a call
@@ -135,7 +137,7 @@ func measureUsers(s *System, ways ...Calls) {
 		}
 		return row("W7").text("system", name).count("clients", users).count("batch", calls.batch)
 	}
-	if err := subscribeAll(e, s, users, func(i int) string { return fmt.Sprintf("user.%d", i) }); err != nil {
+	if err := subscribeAll(e, s, users, userChannel); err != nil {
 		emit(describe(ways[0]).fail("%v", err))
 		return
 	}
