@@ -13,7 +13,7 @@ const HEAD = `# The \`dunlin\` tool
 
 \`dunlin\` runs a local cluster, publishes and subscribes, and inspects and changes a running cluster. The package
 installs it, and the quickstart builds it in \`build/release\`. This page has what \`--help\` prints. A value in
-parentheses is an option's default. [The output formats](tool-output.md) are described beside the code.
+parentheses is an option's default. [The output formats](tool-output.md) have their own page.
 `;
 
 /**

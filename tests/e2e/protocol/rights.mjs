@@ -446,7 +446,7 @@ const ROWS = {
 /** What a scenario returns for each outcome that the page gives in words. '–' is a case that does not exist. */
 const OUTCOMES = {
   works: 'yes',
-  'not possible on this transport': '–',
+  'n/a': '–',
   'stays connected without the channel': 'skipped',
   'is told of a gap': 'gap',
   'gets no such events': 'ignored',
