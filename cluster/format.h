@@ -36,6 +36,7 @@ enum format {
     FORMAT_DISK_4,        /* the version of the data files that may hold this level's records */
     FORMAT_PRUNE,         /* the command SESSION_PRUNE */
     FORMAT_WINDOWS,       /* the commands from SESSION_SAVE_WINDOW on */
+    FORMAT_CHAINS,        /* struct store_chain */
     FORMATS
 };
 

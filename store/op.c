@@ -1,6 +1,7 @@
 /* store/op.c: see the header. Per type, after the four common elements:
  *   PUBLISH  by id: unanswered, born; channel, key, data, tags, info; with a fence, also
  *            [connection, number, boot, packet id, has commands, state full, (limit, other, excess, hard)];
+ *            or, in a chain, the digest of the earlier key;
  *            unless it is plain, also skip, version, its epoch; if it is kept as a value, also
  *            state full, lifetime
  *   DROP     until, keys before, [channel, ...]
@@ -71,7 +72,7 @@ static uint32_t publish_elements(const struct store_op *op)
 {
     const struct store_publish_options *o = &op->publish.options;
     return plain_publish_elements(op) + (store_publish_is_plain(o) ? 0 : OP_OPTIONS_ELEMENTS) +
-           (o->keep ? OP_VALUE_ELEMENTS : 0) + store_fence_is_set(&o->fence);
+           (o->keep ? OP_VALUE_ELEMENTS : 0) + (store_fence_is_set(&o->fence) || o->chain.is_set);
 }
 
 static uint32_t fence_elements(const struct store_fence *f)
@@ -110,7 +111,9 @@ static void encode_publish(const struct store_op *op, struct dun_buf *out)
     mp_write_bytes(out, op->publish.data);
     mp_write_bytes(out, op->publish.tags);
     mp_write_bytes(out, op->publish.info);
+    DUN_ASSERT(!(store_fence_is_set(&o->fence) && o->chain.is_set));
     if (store_fence_is_set(&o->fence)) encode_fence(&o->fence, out);
+    if (o->chain.is_set) mp_write_bytes(out, dun_slice(o->chain.after.bytes, STORE_KEY_ID_SIZE));
     if (store_publish_is_plain(o)) return;
     mp_write_uint(out, o->skip_history);
     mp_write_uint(out, o->version);
@@ -193,6 +196,18 @@ static bool decode_fence(struct mp_reader *r, struct store_op *out)
            pattern_in_tree(out->publish.channel);
 }
 
+/* Returns false, and reads nothing, if the next element is no chain. */
+static bool decode_chain(struct mp_reader *r, struct store_chain *out)
+{
+    struct mp_reader rest = *r;
+    struct dun_slice after = mp_read_bytes(&rest, STORE_KEY_ID_SIZE);
+    if (after.len != STORE_KEY_ID_SIZE) return false;
+    memcpy(out->after.bytes, after.data, after.len);
+    out->is_set = true;
+    *r = rest;
+    return true;
+}
+
 static dun_err decode_publish(struct mp_reader *r, uint32_t elements, struct store_op *out)
 {
     dun_err e = DUN_OK;
@@ -212,7 +227,7 @@ static dun_err decode_publish(struct mp_reader *r, uint32_t elements, struct sto
     if (elements <= plain_publish_elements(out)) return e;
     uint32_t more = elements - plain_publish_elements(out);
     if (more != OP_OPTIONS_ELEMENTS && more != OP_OPTIONS_ELEMENTS + OP_VALUE_ELEMENTS) {
-        if (!decode_fence(r, out)) return DUN_E_MALFORMED;
+        if (!decode_chain(r, &o->chain) && !decode_fence(r, out)) return DUN_E_MALFORMED;
         if (--more == 0) return e;
     }
     uint64_t skip = mp_read_uint(r);

@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/id.h"
 #include "base/limits.h"
+#include "store/idempotency.h"
 
 enum store_op_type {
     STORE_OP_PUBLISH = 1,
@@ -54,8 +55,18 @@ static inline bool store_fence_is_set(const struct store_fence *f)
     return f->number != 0 || f->has_commands;
 }
 
+/* Ties a publish to the one before it in its channel, so that both can be under way together. It needs
+ * FORMAT_CHAINS, and excludes a fence. */
+struct store_chain {
+    bool
+        is_set; /* its key is remembered even if its version is outdated, so that the next one finds it */
+    struct store_key_id
+        after; /* it is refused unless this key is known; all zeros: it is the first */
+};
+
 struct store_publish_options {
     struct store_fence fence;
+    struct store_chain chain;
     bool skip_history; /* it goes to subscribers, but gets no position and is not retained */
     /* The message becomes the channel's last value; see values.h. Outside trees, any other message with
      * a position ends that value. Not with skip_history. */

@@ -23,6 +23,7 @@
     X(VALUE_EVICTED, value_evicted, "a last value goes with the history")                  \
     X(VALUE_DROPPED, value_dropped, "an idle channel is dropped with its last value")      \
     X(REFUSED_IS_DONE, refused_is_done, "the repeat of a refused request is acknowledged") \
+    X(CHAIN_SKIPS, chain_skips, "a publish overtakes a failed one that it follows")        \
     X(ORIGIN_BY_SLOT, origin_by_slot, "origins share the slots of the request table")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -40,6 +41,12 @@ extern int dun_mutation; /* the fault that is on; the simulator sets it before t
 static inline bool rules_key_repeats(bool known)
 {
     return known && !DUN_MUTATE(MUTATION_FORGET_IDEMPOTENCY);
+}
+
+/* A publish in a chain takes effect only after the earlier one, which its client may yet retry. */
+static inline bool rules_chain_halts(bool lacks_earlier)
+{
+    return lacks_earlier && !DUN_MUTATE(MUTATION_CHAIN_SKIPS);
 }
 
 /* A request that was applied is not applied again. */

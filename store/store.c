@@ -340,6 +340,14 @@ static void apply_commands(struct store *s, struct store_group *g, const struct 
     dun_buf_deinit(&publishes);
 }
 
+static bool lacks_earlier(const struct store *s, struct store_group *g,
+                          const struct store_chain *chain)
+{
+    static const struct store_key_id none;
+    return chain->is_set && memcmp(&chain->after, &none, sizeof none) != 0 &&
+           store_idempotency_find(&g->keys, s->hash_key, &chain->after, g->clock_ms) == NULL;
+}
+
 static void apply_publish(struct store *s, struct store_group *g, const struct store_op *op,
                           struct dun_blob *body, struct store_result *out)
 {
@@ -348,6 +356,8 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     struct store_key_id id;
     struct publisher by = {.options = &op->publish.options};
     if (fence->number != 0) out->err = sessions_admit(g, by.options, &by.user);
+    /* The error is a temporary one, because the earlier key may just have expired. */
+    if (rules_chain_halts(lacks_earlier(s, g, &by.options->chain))) out->err = DUN_E_OVERLOADED;
     if (out->err != DUN_OK) return;
     if (fence->has_commands) {
         apply_commands(s, g, op, out);
@@ -381,7 +391,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
         publish_to_log(s, g, op, body, &by, out);
     }
     if (fence->packet_id != 0 && out->err == DUN_OK) sessions_published(g, fence);
-    if (key.len != 0 && out->msg != NULL)
+    if (key.len != 0 && (out->msg != NULL || (by.options->chain.is_set && out->err == DUN_OK)))
         store_idempotency_add(&g->keys, s->hash_key, &id, out->seq, out->epoch, g->clock_ms);
 }
 

@@ -160,6 +160,9 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
     if (store_fence_is_set(&ev->submit.options.fence) &&
         !format_is_allowed(FORMAT_SESSIONS, groups_level(submits->groups)))
         return DUN_E_VERSION;
+    if (ev->submit.options.chain.is_set &&
+        !format_is_allowed(FORMAT_CHAINS, groups_level(submits->groups)))
+        return DUN_E_VERSION;
     if (submits->count >= DUN_PENDING_MAX || submits->bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
@@ -173,7 +176,8 @@ static struct dun_blob *encode_op(struct submits *submits, const struct store_op
     enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* an upper bound for all numbers and lengths */ };
     size_t len = op->publish.channel.len + op->publish.key.len + op->publish.data.len +
                  op->publish.tags.len + op->publish.info.len;
-    if (len < SMALL_BYTES || !store_publish_is_plain(&op->publish.options))
+    const struct store_publish_options *o = &op->publish.options;
+    if (len < SMALL_BYTES || !store_publish_is_plain(o) || o->chain.is_set)
         return local_encode(submits->local, op);
     struct dun_buf b = {0};
     dun_blob_begin(&b, len + FIELDS_BYTES);

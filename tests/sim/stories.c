@@ -102,6 +102,7 @@ static const struct sim_schedule stories[] = {
     {"owed_survives", sim_owed_survives},
     {"owed_in_full_store", sim_owed_in_full_store},
     {"mqtt_sessions", sim_mqtt_sessions},
+    {"chains", sim_chains},
 };
 
 const struct sim_schedule *sim_schedule_at(uint32_t index)

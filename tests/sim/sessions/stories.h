@@ -1,4 +1,4 @@
-/* tests/sim/sessions/stories.h: stories about the table of sessions, told in the world of identity/. */
+/* tests/sim/sessions/stories.h: stories about the table of sessions and about chains, told in the world of identity/. */
 #ifndef DUN_TESTS_SIM_SESSIONS_STORIES_H
 #define DUN_TESTS_SIM_SESSIONS_STORIES_H
 
@@ -8,6 +8,7 @@ bool sim_state_users(bool trace);
 bool sim_owed_survives(bool trace);
 bool sim_owed_in_full_store(bool trace);
 bool sim_mqtt_sessions(bool trace);
+bool sim_chains(bool trace);
 
 struct world;
 void sim_tell_deliveries(struct world *w); /* a part of mqtt_sessions */
