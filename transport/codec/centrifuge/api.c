@@ -17,7 +17,7 @@ struct body { /* every member that some method knows */
     struct dun_slice channel, data, b64data, tags, key, channels, since, since_epoch, name;
     struct dun_slice user, client, session, whitelist, disconnect, reason;
     struct dun_slice pattern, method, params, commands;
-    struct dun_slice version, version_epoch, retain, parallel; /* raw */
+    struct dun_slice version, version_epoch, retain, parallel, halt; /* raw */
     uint64_t since_offset, code;
     int32_t limit;
     bool skip_history, reverse, expired, pipeline;
@@ -53,6 +53,7 @@ static const struct json_field fields[] = {
     {"commands", JSON_FIELD_ARRAY, AT(commands)},
     {"pipeline", JSON_FIELD_BOOL, AT(pipeline)},
     {"parallel", JSON_FIELD_RAW, AT(parallel)},
+    {"halt", JSON_FIELD_RAW, AT(halt)},
 };
 
 static const struct json_field disconnect_fields[] = {
@@ -304,6 +305,16 @@ dun_err api_decode_channel(struct dun_slice body, struct dun_buf *scratch, struc
     return e;
 }
 
+struct dun_slice api_channel_of(struct dun_slice body, struct dun_buf *scratch)
+{
+    static const struct json_field channel[] = {{"channel", JSON_FIELD_TEXT, AT(channel)}};
+    struct body b = {0};
+    dun_buf_reserve(scratch, body.len);
+    bool is_read = json_check_type(body, JSON_OBJECT) == DUN_OK &&
+                   json_obj_read_any_case(body, channel, 1, scratch, &b) == DUN_OK;
+    return is_read && b.channel.len != 0 ? b.channel : dun_slice("", 0);
+}
+
 /* ---- orders ---- */
 
 enum { USER_MAX = 1024, ID_MAX = 36, WHITELIST_MAX = 32, REASON_MAX = 123, TERMS_MAX = 4096 };
@@ -477,13 +488,16 @@ dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch, struct 
     if (e != DUN_OK) return e;
     if (b.commands.len == 0 || json_array(b.commands, &all) != DUN_OK)
         return refuse(why, "commands is required");
+    bool halts = dun_slice_is(b.halt, "true");
     for (uint32_t count = 0; json_next_item(&all, &m); count++) {
         if (count == DUN_API_BATCH_MAX) return refuse(why, "more than 1024 commands");
         if (!api_batch_command(m.value, &m))
             return unreadable(why, "each command must be {\"METHOD\": {...}}");
+        if (halts && !dun_slice_is(m.key, "publish"))
+            return refuse(why, "a batch with halt takes only publishes");
     }
-    /* Older releases ignored Centrifugo's `parallel`, so no value of it may fail the batch. */
-    *out = (struct api_batch){b.commands, b.pipeline, dun_slice_is(b.parallel, "true")};
+    /* Older releases ignored `parallel` and `halt`, so no value of them may fail the batch. */
+    *out = (struct api_batch){b.commands, b.pipeline, dun_slice_is(b.parallel, "true"), halts};
     return DUN_OK;
 }
 
@@ -561,6 +575,7 @@ int api_status(enum cmd_error code)
     case CMD_ERR_LIMIT_EXCEEDED:
     case CMD_ERR_TOKEN_EXPIRED:
     case CMD_ERR_EXPIRED:
+    case CMD_ERR_HALTED:
     case CMD_ERR_TOO_MANY_REQUESTS: return 500;
     }
     DUN_UNREACHABLE();

@@ -54,6 +54,8 @@ void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
 /* presence, presence_stats, history_remove */
 DUN_MUST_USE dun_err api_decode_channel(struct dun_slice body, struct dun_buf *scratch,
                                         struct cmd_channel *out, struct api_refusal *why);
+/* Returns the channel that @body names, even if another member is wrong. It is empty if there is none. */
+struct dun_slice api_channel_of(struct dun_slice body, struct dun_buf *scratch);
 /* disconnect, subscribe, unsubscribe, refresh: whose connections, by user, client or session. */
 struct api_order {
     struct dun_slice user, client, session; /* not all are empty */
@@ -87,7 +89,7 @@ DUN_MUST_USE dun_err api_decode_rpc(struct dun_slice body, struct dun_buf *scrat
 bool api_batch_command(struct dun_slice command, struct json_member *out);
 struct api_batch {
     struct dun_slice commands; /* a JSON array; api_batch_command() accepts each item */
-    bool pipeline, parallel;
+    bool pipeline, parallel, halt;
 };
 DUN_MUST_USE dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch,
                                       struct api_batch *out, struct api_refusal *why);

@@ -29,7 +29,8 @@
     X(CMD_ERR_TOO_MANY_REQUESTS, 111, "too many requests", true)            \
     X(CMD_ERR_UNRECOVERABLE_POSITION, 112, "unrecoverable position", false) \
     X(CMD_ERR_CONCURRENT_PAGINATION, 113, "concurrent pagination", true)    \
-    X(CMD_ERR_OUTCOME_UNKNOWN, 1000, "outcome unknown", false)
+    X(CMD_ERR_OUTCOME_UNKNOWN, 1000, "outcome unknown", false)              \
+    X(CMD_ERR_HALTED, 1001, "halted", false)
 
 /* name, code, reason. 3000-3499: the client reconnects; 3500-3999: it does not. */
 #define CMD_CLOSE_MAP(X)                                                \

@@ -25,7 +25,7 @@ static void end_batch(struct session *s, struct api_call *call)
     struct dun_buf *b = api_call_body(s);
     if (!call->lines) dun_buf_str(b, "{\"replies\":[");
     dun_buf_slice(b, dun_buf_view(&call->replies));
-    if (!call->lines) dun_buf_str(b, "]}");
+    if (!call->lines) dun_buf_str(b, call->halt != NULL ? "],\"halt\":true}" : "]}");
     dun_buf_deinit(&session_extra(s)->backlog);
     call->batch = false;
     api_call_answer(s, 200);
@@ -62,6 +62,16 @@ static bool publish_together(struct session *s, struct api_call *call)
     return call->running != NULL;
 }
 
+/* Returns true if it has answered the publish in @body, because its channel is halted. */
+static bool is_halted(struct session *s, struct api_halt *halt, struct dun_slice body)
+{
+    if (halt == NULL) return false;
+    struct dun_slice channel = api_channel_of(body, session_buffer_empty(&s->hub->scratch));
+    if (channel.len == 0) return false;
+    halt->current = api_halt_lane(halt, s->hub, channel);
+    return api_call_halts(s, halt->current);
+}
+
 /* One after the other, so that they take effect in their order. */
 static void run_batch(struct session *s)
 {
@@ -78,7 +88,7 @@ static void run_batch(struct session *s)
         size_t replies_len = call->replies.len;
         m = read_command(call, m.value);
         if (call->replies.len <= REPLIES_MAX) {
-            api_method_run(s, m.key, m.value);
+            if (!is_halted(s, call->halt, m.value)) api_method_run(s, m.key, m.value);
         } else {
             api_call_error(s, CMD_ERR_LIMIT_EXCEEDED,
                            "not run: the replies before it are over 4 MiB");
@@ -107,6 +117,7 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
     e = json_array(dun_buf_view(&s->extra->backlog), &call->commands);
     DUN_ASSERT(e == DUN_OK);
     call->batch = true;
+    if (batch.halt) call->halt = api_halt_create(s->hub);
     if (batch.pipeline || (batch.parallel && s->hub->options->parallel_batches))
         call->overlap = API_OVERLAP_ALL;
     else if (batch.parallel)

@@ -12,6 +12,7 @@ static void destroy(struct proto_http_call *http)
     struct api_call *call = DUN_CONTAINER(http, struct api_call, http);
     if (dun_list_linked(&call->forwarded.node)) dun_list_remove(&call->forwarded.node);
     dun_free(call->outcomes);
+    api_halt_destroy(call->halt);
     dun_buf_deinit(&call->channel);
     dun_buf_deinit(&call->replies);
     dun_buf_deinit(&call->removal.result);
@@ -47,7 +48,9 @@ static void add_reply(struct api_call *call, struct dun_slice body)
         api_line_write(&call->replies, call->line_id, body);
         return;
     }
-    if (dun_slice_is(dun_slice_take(&rest, ':'), "{\"result\"")) {
+    bool is_result = dun_slice_is(dun_slice_take(&rest, ':'), "{\"result\"");
+    if (call->halt != NULL) api_halt_answered(call->halt, !is_result);
+    if (is_result) {
         struct json_obj reply = json_obj_begin(&call->replies);
         json_obj_key(&reply, call->running);
         body = rest;
@@ -87,6 +90,14 @@ void api_call_unavailable(struct session *s, const char *detail)
 void api_call_unready(struct session *s)
 {
     api_call_unavailable(s, "refused: this peer is not ready; ask another one");
+}
+
+bool api_call_halts(struct session *s, struct api_lane *lane)
+{
+    if (!lane->has_failed) return false;
+    api_call_error(s, CMD_ERR_HALTED,
+                   "not published: an earlier publish to this channel has failed");
+    return true;
 }
 
 void api_call_refuse(struct session *s, dun_err e, const struct api_refusal *why)

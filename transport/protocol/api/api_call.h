@@ -5,11 +5,13 @@
 #define DUN_TRANSPORT_PROTOCOL_API_CALL_H
 
 #include "transport/codec/centrifuge/api.h"
+#include "transport/protocol/api/api_halt.h"
 #include "transport/protocol/http.h"
 
 struct api_outcome { /* of a publish */
     dun_err err;
-    uint64_t seq, epoch; /* seq 0: no history */
+    uint64_t seq, epoch;   /* seq 0: no history */
+    struct api_lane *lane; /* in a batch with `halt` */
 };
 
 /* Which consecutive publishes of a batch may be under way together. Even two channels of one group have
@@ -37,6 +39,7 @@ struct api_call {
     /* Of a batch, whose commands are in the session's backlog: */
     bool batch;
     enum api_overlap overlap;
+    struct api_halt *halt;  /* NULL: it goes on after a failure */
     struct dun_buf channel; /* of the first of the publishes that are under way together */
     bool lines;             /* it came in the form of api_lines.h, */
     uint32_t line_id;       /* and this is the id of its current command */
@@ -56,6 +59,8 @@ void api_call_error(struct session *s, enum cmd_error code, const char *detail);
 /* A temporary error: another peer may be able to answer. */
 void api_call_unavailable(struct session *s, const char *detail);
 void api_call_unready(struct session *s);
+/* Answers, and returns true, if an earlier publish of the batch to the channel of @lane has failed. */
+bool api_call_halts(struct session *s, struct api_lane *lane);
 /* @e, @why: of an api_decode function. */
 void api_call_refuse(struct session *s, dun_err e, const struct api_refusal *why);
 

@@ -110,7 +110,10 @@ static bool note_outcome(struct session *s, uint32_t tag, const struct node_repl
 {
     struct api_call *call = api_call(s);
     DUN_ASSERT(tag < call->count && call->outstanding > 0);
-    call->outcomes[tag] = (struct api_outcome){.err = r->err, .seq = r->seq, .epoch = r->epoch};
+    struct api_outcome *o = &call->outcomes[tag];
+    o->err = r->err;
+    o->seq = r->seq;
+    o->epoch = r->epoch;
     if (--call->outstanding > 0)
         proto_http_wait(s, &call->http); /* progress extends the deadline */
     return call->outstanding == 0;
@@ -121,7 +124,10 @@ static void published_beside(struct session *s, uint32_t tag, const struct node_
     struct api_call *call = api_call(s);
     if (!note_outcome(s, tag, r)) return;
     for (const struct api_outcome *o = call->outcomes; o < call->outcomes + call->count; o++) {
+        bool is_refused = o->err != DUN_OK && o->err != DUN_E_TIMEOUT;
         call->running = "publish";
+        if (call->halt != NULL) call->halt->current = o->lane;
+        if (call->halt != NULL && is_refused && api_call_halts(s, o->lane)) continue;
         published(s, 0, &(struct node_reply){.err = o->err, .seq = o->seq, .epoch = o->epoch});
     }
 }
@@ -147,7 +153,11 @@ bool api_method_publish_beside(struct session *s, struct dun_slice body)
     if (call->overlap != API_OVERLAP_ALL && !dun_slice_eq(q.channel, dun_buf_view(&call->channel)))
         return false;
     struct hub_publish p = convert_publish(h, &q);
+    struct api_lane *lane = call->halt != NULL ? api_halt_lane(call->halt, h, p.channel) : NULL;
+    if (lane != NULL && !api_halt_chain(call->halt, h, lane, &p)) return false;
     if (!broadcast_submit_one(s, call->count, &p)) return false;
+    if (lane != NULL) api_halt_submitted(call->halt, lane, &p);
+    call->outcomes[call->count].lane = lane;
     call->count++;
     call->outstanding++;
     call->running = "publish";
