@@ -3,9 +3,11 @@ import { Buffer } from 'node:buffer';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { prepare, prepareBatch, split } from './commands.js';
 import { ApiError, checkNames, combine } from './error.js';
+import { Group } from './group.js';
 import { PROBE_MS, within } from './peer.js';
 import { Peers } from './peers.js';
-import { Step } from './step.js';
+import { Queue } from './queue.js';
+import { Slots } from './slots.js';
 
 // The peers remember an idempotency key for at least 30 s, and work on a publish for up to 5 s.
 const TIMEOUT_MS_MAX = 25_000;
@@ -16,15 +18,21 @@ const SLOW_BYTES_PER_MS = 50;
 const QUEUE_MS_MAX = 3000; // On a slow link, a probe waits behind the request's own bytes.
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 1000;
+const REQUESTS_MAX = 64;
 
 /** @typedef {{ apiKey?: string, timeout?: number, tls?: import('node:tls').SecureContextOptions }} Options */
 /** @typedef {import('./commands.js').Fields} Fields */
+/** @typedef {import('./commands.js').Command} Command */
+/** @typedef {import('./step.js').Step} Step */
+/** @typedef {(marginMs: number) => void} Release */
 
 export class Caller {
   /** @type {Record<string, string>} */
   #headers = { 'content-type': 'application/json' };
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
+  #queue = new Queue((step, release) => this.#runStep(step, release));
+  #slots = new Slots(REQUESTS_MAX);
   #peers;
   #timeout;
 
@@ -42,65 +50,81 @@ export class Caller {
     this.#peers = new Peers(servers, tls);
   }
 
-  /** @param {Step} step @param {import('./peer.js').Peer} peer @param {number} probeMs @param {() => number} left */
-  async #attempt(step, peer, probeMs, left) {
-    const body = Buffer.from(step.body());
-    const post = () => peer.post(step.path, this.#headers, body, left());
+  /** @param {Step} step @param {import('./peer.js').Peer} peer @param {number} probeMs */
+  async #attempt(step, peer, probeMs) {
+    const body = Buffer.from(step.request(peer));
+    const post = () => peer.post(step.path, this.#headers, body, step.left());
     if (step.repeatable) {
       const uploadMs = body.length / SLOW_BYTES_PER_MS;
-      return peer.watch(post(), probeMs + Math.min(uploadMs, QUEUE_MS_MAX), STUCK_MS + uploadMs + step.open.length * STUCK_MS_PER_ITEM);
+      return peer.watch(post(), probeMs + Math.min(uploadMs, QUEUE_MS_MAX), STUCK_MS + uploadMs + step.items.length * STUCK_MS_PER_ITEM);
     }
     // This command can be sent only once, so it goes to a peer that has just replied.
-    const probed = await within(left(), peer.probe(Math.min(probeMs, left())).then((failure) => ({ failure })));
+    const probed = await within(step.left(), peer.probe(Math.min(probeMs, step.left())).then((failure) => ({ failure })));
     if (!probed) return { reason: 'no reply in time', sent: false };
     return probed.failure ?? post().done;
   }
 
-  /** @param {Step} step @param {() => number} left The time to the deadline. */
-  async #runStep(step, left) {
-    const finished = () => step.open.length === 0 || left() <= 0;
-    for (let round = 0; !finished(); round++) {
-      const peers = await this.#peers.inOrder(round > 0, left());
-      if (peers.length === 0) step.fail('DNS', { reason: this.#peers.lookupFailure, temporary: true });
-      let untrusted = 0;
-      for (const peer of peers) {
-        if (finished()) return;
-        const outcome = await this.#attempt(step, peer, PROBE_MS * Math.min(round + 1, 3), left);
-        if ('status' in outcome) step.receive(peer.label, outcome);
-        else step.fail(peer.label, { reason: outcome.reason, temporary: true, unknown: outcome.sent });
-        peer.failedAt = 'status' in outcome && step.open.length === 0 ? 0 : performance.now();
-        if ('untrusted' in outcome && outcome.untrusted && ++untrusted === peers.length) return;
-      }
-      if (finished()) return;
+  /** Tries each peer once. @param {Step} step @param {number} round @param {Release} release */
+  async #runRound(step, round, release) {
+    const peers = await this.#peers.inOrder(round > 0, step.left());
+    if (peers.length === 0) step.fail('DNS', { reason: this.#peers.lookupFailure, temporary: true });
+    let untrusted = 0;
+    release(0);
+    for (const peer of peers) {
+      if (step.items.length === 0) return;
+      const outcome = await this.#attempt(step, peer, PROBE_MS * Math.min(round + 1, 3));
+      if ('reason' in outcome) step.fail(peer.label, { reason: outcome.reason, temporary: true, unknown: outcome.sent });
+      const replied = 'status' in outcome && step.receive(peer, outcome);
+      release('untrusted' in outcome && outcome.untrusted && ++untrusted === peers.length ? Infinity : 0);
+      peer.failedAt = replied || ('status' in outcome && step.items.length === 0) ? 0 : performance.now();
+      // A peer that refuses one channel still comes before those that are dead.
+      if (replied && step.items.length > 0) peer.rank++;
+    }
+    this.#queue.doubtBatches(step);
+  }
+
+  /** An attempt at the last moment would only turn a refusal into an unknown outcome. @param {Step} step @param {Release} release */
+  async #runStep(step, release) {
+    for (let round = 0; step.items.length > 0; round++) {
+      const hasSlot = await this.#slots.take(step.left());
+      release(round === 0 ? Math.min(this.#timeout / 10, PROBE_MS) : 0);
+      if (hasSlot && step.items.length > 0) await this.#runRound(step, round, release);
+      if (hasSlot) this.#slots.give();
+      if (step.items.length === 0) return;
       const pause = Math.min(PAUSE_MS * 2 ** round, PAUSE_MS_MAX) * (0.5 + Math.random() / 2);
-      // An attempt at the last moment would only turn a refusal into an unknown outcome.
-      if (pause + PAUSE_MS >= left()) return;
-      await sleep(pause);
+      release(pause + PAUSE_MS);
+      if (step.items.length > 0) await sleep(pause);
     }
   }
 
-  /** @param {Step[]} steps */
-  async #runSteps(steps) {
+  /** @param {Command[][]} parts @param {{ pipeline?: boolean, shared?: boolean }} terms */
+  async #runGroups(parts, terms) {
     const deadline = performance.now() + this.#timeout;
-    for (const step of steps) {
-      await this.#runStep(step, () => deadline - performance.now());
-      if (step.endsBatch) break;
+    const groups = parts.map((commands) => new Group(commands, { ...terms, deadline }));
+    for (const group of groups) this.#queue.reserve(group);
+    let ended = false;
+    for (const group of groups) {
+      if (ended) group.deadline = 0;
+      this.#queue.open(group);
+      if (ended) continue;
+      await group.settled;
+      ended = group.endsBatch;
     }
-    return steps.flatMap((step) => step.outcomes());
+    return groups.flatMap((group) => group.outcomes());
   }
 
   /** @param {Fields} fields */
   async #runBatch(fields) {
     checkNames('field of batch', fields, ['commands', 'pipeline']);
     const commands = prepareBatch(fields.commands);
-    const parts = await this.#runSteps(split(commands).map((group) => new Step(group, Boolean(fields.pipeline))));
+    const parts = await this.#runGroups(split(commands), { pipeline: Boolean(fields.pipeline) });
     const replies = parts.map((part, index) => (part instanceof ApiError ? null : { [commands[index].method]: part }));
     return [combine('batch', parts, { replies })];
   }
 
   /** @param {string} method @param {Fields} fields @returns {Promise<any>} */
   async call(method, fields = {}) {
-    const running = method === 'batch' ? this.#runBatch(fields) : this.#runSteps([new Step([prepare(method, fields)])]);
+    const running = method === 'batch' ? this.#runBatch(fields) : this.#runGroups([[prepare(method, fields)]], { shared: method === 'publish' });
     this.#running.add(running);
     const [outcome] = await running.finally(() => this.#running.delete(running));
     if (!(outcome instanceof ApiError)) return outcome;

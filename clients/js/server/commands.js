@@ -10,7 +10,7 @@ export const CONTROLS = ['subscribe', 'unsubscribe', 'disconnect', 'refresh'];
 export const REPEATABLE = ['publish', 'broadcast', ...QUERIES, ...CONTROLS];
 const GROUPED = REPEATABLE.filter((method) => method !== 'broadcast' && method !== 'refresh');
 const MESSAGE_FIELDS = ['data', 'b64data', 'tags', 'idempotency_key', 'version', 'version_epoch', 'skip_history', 'retain'];
-const GROUP_COMMANDS_MAX = 1024;
+export const GROUP_COMMANDS_MAX = 1024;
 const GROUP_BYTES_MAX = 900 << 10; // This leaves room for the methods' names in a request of 1 MiB.
 
 /** @typedef {Record<string, any>} Fields */

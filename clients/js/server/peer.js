@@ -7,7 +7,6 @@ import { isIP } from 'node:net';
 
 export const PROBE_MS = 1000;
 const IDLE_MS = 30_000; // This is below the idle timeouts of the usual proxies and NAT gateways.
-const CONNECTIONS_MAX = 64;
 const RESPONSE_BYTES_MAX = 64 << 20;
 
 /** @typedef {{ status: number, text: string }} Response */
@@ -20,6 +19,7 @@ export const hostOf = (url) => url.hostname.replace(/^\[|\]$/g, '');
 export class Peer {
   rank = Math.random(); // Each process prefers another peer, which spreads the load.
   failedAt = 0; // This is 0 while the peer works.
+  halts = false; // Its last batch had the option `halt`, and it knew that.
   #receivedAt = 0;
   /** @type {Promise<NoResponse | undefined> | undefined} */
   #probe;
@@ -35,7 +35,7 @@ export class Peer {
     this.label = host === address ? url.host : `${url.host} (${address})`;
     this.#url = url;
     this.#module = url.protocol === 'https:' ? https : http;
-    const options = { keepAlive: true, timeout: IDLE_MS, maxSockets: CONNECTIONS_MAX, secureContext, servername: isIP(host) ? '' : host };
+    const options = { keepAlive: true, timeout: IDLE_MS, secureContext, servername: isIP(host) ? '' : host };
     this.#calls = new this.#module.Agent(options);
     this.#probes = new this.#module.Agent(options);
   }

@@ -1,11 +1,10 @@
-// One request through all its attempts: what remains to be sent, and what is known of each item. It does no I/O.
-// An item is a command, or one channel of a broadcast. Once an attempt may have run it, only a success removes the doubt.
+// One request through all its attempts: what to send, and what a reply means for each item. It does no I/O.
 import { CONTROLS, REPEATABLE } from './commands.js';
-import { ApiError, combine } from './error.js';
 
 const UNAVAILABLE = 100;
 const OVERLOADED = 111;
 const OUTCOME_UNKNOWN = 1000;
+const HALTED = 1001;
 /** @type {Record<number, string>} */
 const ADVICE = {
   401: 'check apiKey',
@@ -14,9 +13,9 @@ const ADVICE = {
   413: 'the request is too large',
 };
 
-/** @typedef {import('./commands.js').Command} Command */
-/** @typedef {{ reason: string, temporary?: boolean, unknown?: boolean, code?: number, status?: number }} Failure */
-/** @typedef {{ command: Command, channel?: string, open: boolean, unknown: boolean, failure?: Failure, result?: object }} Item */
+/** @typedef {import('./group.js').Item} Item */
+/** @typedef {import('./group.js').Failure} Failure */
+/** @typedef {{ label: string, halts: boolean }} Target */
 
 /** @param {unknown} value @returns {boolean} */
 const isObject = (value) => typeof value === 'object' && value !== null;
@@ -41,86 +40,135 @@ function httpFailure(status, text) {
   return { reason: `HTTP ${status}: ${advice}`, temporary: unknown || status === 408 || status === 429, unknown, status };
 }
 
+/** @param {Item[]} items */
+function firstOfEachChannel(items) {
+  const seen = new Set();
+  return items.filter(({ channel }) => !seen.has(channel) && seen.add(channel));
+}
+
 export class Step {
+  attempts = 0;
+  /** What the attempts have shown about shared batches. @type {'work' | 'fail' | 'are blocked' | undefined} */
+  batches;
   /** @type {Item[]} */
-  #items;
-  #commands;
-  #method;
-  #pipeline;
+  #sent = [];
+  /** @type {Set<Item>} */
+  #returned = new Set();
+  #group;
 
-  /** @param {Command[]} commands These have the same method. @param {boolean} pipeline */
-  constructor(commands, pipeline = false) {
-    this.#commands = commands;
-    this.#method = commands[0].method;
-    this.#pipeline = pipeline;
-    const failure = { reason: 'it was not sent, because an earlier command failed or the time was up' };
-    this.#items = commands.flatMap((command) => command.channels.map((channel) => ({ command, channel, open: true, unknown: false, failure })));
-    this.repeatable = REPEATABLE.includes(this.#method);
-    this.path = commands.length > 1 ? 'batch' : this.#method;
+  /** @param {Item[]} items These belong to one group, or all to shared groups. */
+  constructor(items) {
+    this.items = items;
+    this.#group = items[0].group;
+    this.repeatable = REPEATABLE.includes(this.#group.method);
+    this.path = this.#group.method;
   }
 
-  get open() {
-    return this.#items.filter(({ open }) => open);
+  /** The time until the first deadline. */
+  left() {
+    return this.items.reduce((first, { group }) => Math.min(first, group.deadline), Infinity) - performance.now();
   }
 
-  /** Later commands must not overtake one that may yet run, and are pointless without a peer that accepts us. */
-  get endsBatch() {
-    return this.#items.some(({ open, unknown, failure }) => failure && (open || unknown || [401, 403].includes(failure.status ?? 0)));
-  }
-
-  body() {
-    const [{ json }] = this.#commands;
-    if (this.path === 'broadcast') return `{"channels":${JSON.stringify(this.open.map(({ channel }) => channel))},${json.slice(1)}`;
+  /** Sets `path`, and gives the body. @param {Target} peer */
+  request(peer) {
+    const { method, shared, pipeline } = this.#group;
+    // A peer that does not halt would let a channel's second publish overtake a first one that it refuses.
+    const items = (this.#sent = shared && !peer.halts ? firstOfEachChannel(this.items) : this.items);
+    const { json } = items[0].command;
+    this.attempts++;
+    this.path = method !== 'broadcast' && this.items.length > 1 ? 'batch' : method;
+    if (this.path === 'broadcast') return `{"channels":${JSON.stringify(items.map(({ channel }) => channel))},${json.slice(1)}`;
     if (this.path !== 'batch') return json;
-    return `{"pipeline":${this.#pipeline},"commands":[${this.open.map(({ command }) => `{"${command.method}":${command.json}}`)}]}`;
+    const commands = items.map(({ command }) => `{"${method}":${command.json}}`);
+    return `{"pipeline":${pipeline || shared},${shared ? '"halt":true,' : ''}"commands":[${commands}]}`;
   }
 
-  /** @param {string} where @param {Failure} failure @param {Item[]} items */
-  fail(where, failure, items = this.open) {
-    for (const item of items) {
-      item.unknown ||= Boolean(failure.unknown);
-      item.open = Boolean(failure.temporary) && (this.repeatable || !item.unknown);
-      // A peer's error code explains more than another peer's silence.
-      if (item.open && item.failure?.code && !failure.code) continue;
-      item.failure = { ...failure, reason: `${where}: ${failure.reason}` };
+  get #isSharedBatch() {
+    return this.#group.shared && this.path === 'batch';
+  }
+
+  /** @param {string} where @param {Failure} failure @param {Item} item */
+  #failItem(where, failure, item) {
+    item.unknown ||= Boolean(failure.unknown);
+    item.open = Boolean(failure.temporary) && (this.repeatable || !item.unknown);
+    // A peer's error code explains more than another peer's silence.
+    if (!(item.open && item.failure?.code && !failure.code)) item.failure = { ...failure, reason: `${where}: ${failure.reason}` };
+  }
+
+  /** The request has failed as a whole. @param {string} where @param {Failure} failure */
+  fail(where, failure) {
+    if (this.#isSharedBatch && !failure.temporary) {
+      // One message can cause 400 or 413. Any other refusal probably comes from a proxy that passes only /api/publish.
+      if (failure.status !== 400 && failure.status !== 413) this.batches = 'are blocked';
+      return this.split();
     }
+    if (this.#isSharedBatch && failure.unknown) this.batches ??= 'fail';
+    for (const item of failure.unknown ? this.#sent : this.items) this.#failItem(where, failure, item);
+  }
+
+  /** Gives up the batch, so that each publish gets a request of its own. */
+  split() {
+    for (const item of this.items) this.#returned.add(Object.assign(item, { alone: true }));
   }
 
   /** @param {{ code: number, message?: string, detail?: string }} error @returns {Failure} */
   #apiFailure({ code, message, detail }) {
     const reason = `${code} ${message}${detail ? ` (${detail})` : ''}`;
     // The error of an rpc may come from the application's backend, which has then run.
-    if (this.#method === 'rpc') return { reason, code, unknown: code === UNAVAILABLE || code === OUTCOME_UNKNOWN };
+    if (this.#group.method === 'rpc') return { reason, code, unknown: code === UNAVAILABLE || code === OUTCOME_UNKNOWN };
     return { reason, code, unknown: code === OUTCOME_UNKNOWN, temporary: [UNAVAILABLE, OVERLOADED, OUTCOME_UNKNOWN].includes(code) };
   }
 
-  /** @param {string} where @param {import('./peer.js').Response} response */
-  receive(where, { status, text }) {
-    const items = this.open;
+  /** Gives false if the response is not the API's reply. @param {Target} peer @param {import('./peer.js').Response} response */
+  receive(peer, { status, text }) {
+    const { method } = this.#group;
     const body = status === 200 ? parseJson(text) : undefined;
-    if (Number.isInteger(body?.error?.code)) return this.fail(where, this.#apiFailure(body.error));
+    const isError = Number.isInteger(body?.error?.code);
     const replies = this.path === 'batch' ? body?.replies : this.path === 'broadcast' ? body?.result?.responses : body && [body];
-    if (!Array.isArray(replies) || replies.length !== items.length) return this.fail(where, httpFailure(status, text));
-    items.forEach((item, index) => {
-      const { error, [this.path === 'batch' ? this.#method : 'result']: result } = replies[index] ?? {};
-      if (Number.isInteger(error?.code)) this.fail(where, this.#apiFailure(error), [item]);
-      else if (!isObject(result)) this.fail(where, httpFailure(status, ''), [item]);
-      else if (result.partial && CONTROLS.includes(this.#method))
-        this.fail(where, { reason: 'a peer that may have clients did not reply', temporary: true, unknown: true }, [item]);
+    if (isError || !Array.isArray(replies) || replies.length !== this.#sent.length) {
+      this.fail(peer.label, isError ? this.#apiFailure(body.error) : httpFailure(status, text));
+      return isError;
+    }
+    /** @type {Set<Item>} */
+    const failed = new Set();
+    this.#sent.forEach((item, index) => {
+      const { error, [this.path === 'batch' ? method : 'result']: result } = replies[index] ?? {};
+      if (error?.code === HALTED && this.#isSharedBatch) return;
+      if (Number.isInteger(error?.code)) this.#failItem(peer.label, this.#apiFailure(error), item);
+      else if (!isObject(result)) this.#failItem(peer.label, httpFailure(status, ''), item);
+      else if (result.partial && CONTROLS.includes(method))
+        this.#failItem(peer.label, { reason: 'a peer that may have clients did not reply', temporary: true, unknown: true }, item);
       else Object.assign(item, { result, open: false, failure: undefined });
+      if (item.open) failed.add(item);
     });
+    if (this.#isSharedBatch) {
+      this.batches = 'work';
+      peer.halts = body.halt === true;
+      this.#keepOnly(failed);
+    }
+    return true;
   }
 
-  /** Gives a result or an ApiError for each command. @returns {unknown[]} */
-  outcomes() {
-    const parts = this.#items.map(({ command, channel, unknown, failure, result }) => {
-      if (!failure) return result;
-      const advice = unknown && command.key ? `; repeat it only with idempotency_key ${command.key}` : '';
-      const details = { ...failure, channel, idempotencyKey: command.key };
-      return new ApiError(this.#method, unknown ? 'unknown' : 'refused', failure.reason + advice, details);
-    });
-    if (this.#method !== 'broadcast') return parts;
-    const responses = parts.map((part) => (part instanceof ApiError ? null : { result: part }));
-    return [combine('broadcast', parts, { responses }, this.#commands[0].key)];
+  /** Only a channel's first open publish is retried here, if it has failed. The others return to the queue. @param {Set<Item>} failed */
+  #keepOnly(failed) {
+    const published = new Set();
+    for (const item of [...this.items].reverse()) {
+      if (item.result) published.add(item.channel);
+      // Kafka can take a publish after it has refused an earlier one, whose retry would then break the order.
+      else if (published.has(item.channel) && !item.unknown) item.open = false;
+    }
+    const open = this.items.filter((item) => item.open);
+    const kept = new Set(firstOfEachChannel(open).filter((item) => failed.has(item)));
+    for (const item of open) if (!kept.has(item)) this.#returned.add(item);
+  }
+
+  /** Removes the items that need no attempt here, or have less time than `marginMs`. @param {number} marginMs */
+  release(marginMs) {
+    const now = performance.now();
+    const ends = (/** @type {Item} */ item) => !item.open || item.group.deadline - now <= marginMs;
+    const ended = this.items.filter(ends);
+    const returned = this.items.filter((item) => !ends(item) && this.#returned.has(item));
+    this.items = this.items.filter((item) => !ends(item) && !this.#returned.has(item));
+    return { ended, returned };
   }
 }

@@ -1,36 +1,50 @@
-"""The blocking and the asyncio client. They differ only in how they wait for the worker."""
+"""The blocking and the asyncio client. They differ only in how they wait for a group of commands."""
 
 import asyncio
+import os
 import ssl
+import threading
 import weakref
 from collections.abc import Iterable, Mapping
+from time import monotonic
 from typing import Any, Self, Unpack, cast
 
-from . import _worker
 from . import types as t
-from ._caller import Settings
+from ._caller import Caller, Settings
 from ._commands import check_names, prepare, prepare_batch, split
 from ._error import ApiError, combine
-from ._step import Step
+from ._group import Group
+from ._queue import LOST_S
+
+# A forked child can get the id of an ancestor that has ended, so this list has an entry for each fork.
+_forks: list[None] = []
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: _forks.append(None))
 
 
-def plan(method: str, fields: Mapping[str, Any]) -> list[Step]:
+def plan(method: str, fields: Mapping[str, Any], deadline: float) -> list[Group]:
     if method != "batch":
-        return [Step([prepare(method, fields)])]
+        return [Group([prepare(method, fields)], deadline, shared=method == "publish")]
     check_names(method, fields, ["commands", "pipeline"])
-    return [Step(group, bool(fields.get("pipeline"))) for group in split(prepare_batch(fields["commands"]))]
+    return [Group(part, deadline, bool(fields.get("pipeline"))) for part in split(prepare_batch(fields["commands"]))]
 
 
-def conclude(method: str, steps: list[Step]) -> object:
+def conclude(method: str, groups: list[Group]) -> object:
     if method == "batch":
-        named = [(step.method, part) for step in steps for part in step.outcomes()]
+        named = [(group.method, part) for group in groups for part in group.outcomes()]
         replies = [None if isinstance(part, ApiError) else {name: part} for name, part in named]
         outcome = combine(method, [part for _, part in named], {"replies": replies})
     else:
-        [outcome] = steps[0].outcomes()
+        [outcome] = groups[0].outcomes()
     if isinstance(outcome, ApiError):
         raise outcome
     return outcome
+
+
+def close_all(callers: dict[tuple[int, int], Caller]) -> None:
+    """This takes no lock, because the garbage collector calls it. A child closes only its copies of the sockets."""
+    for caller in list(callers.values()):
+        caller.peers.close()
 
 
 class Client:
@@ -43,8 +57,15 @@ class Client:
         tls: ssl.SSLContext | None = None,
     ) -> None:
         """`timeout` is the time for a call with all its retries, in seconds, and at most 25."""
-        self._settings = settings = Settings(servers, api_key or "", timeout, tls)
-        weakref.finalize(self, lambda: _worker.current().close(settings)).atexit = False
+        self._settings = Settings(servers, api_key or "", timeout, tls)
+        self._callers: dict[tuple[int, int], Caller] = {}
+        weakref.finalize(self, close_all, self._callers).atexit = False
+
+    def _begin(self, method: str, fields: Mapping[str, Any]) -> tuple[Caller, list[Group]]:
+        """Each process has its own caller. The id is needed because uWSGI forks without running Python's hooks."""
+        process = os.getpid(), len(_forks)
+        caller = self._callers.get(process) or self._callers.setdefault(process, Caller(self._settings))
+        return caller, plan(method, fields, monotonic() + self._settings.timeout)
 
 
 class Api(Client):
@@ -52,18 +73,24 @@ class Api(Client):
 
     def call(self, method: str, /, **fields: Any) -> Any:
         """Calls any method by its name in the HTTP API."""
-        steps = plan(method, fields)
-        running = _worker.current().run(self._settings, steps)
+        caller, groups = self._begin(method, fields)
         try:
-            running.result()
+            caller.reserve(groups)
+            for group in groups:
+                group.waiter = settled = threading.Event()
+                caller.run(group)
+                # A signal's handler could otherwise wait for ever, behind the call that it has interrupted.
+                if group.unsettled:
+                    settled.wait(group.deadline + LOST_S - monotonic())
+                if group.ends_batch:
+                    break
         finally:
-            running.cancel()  # An interrupted call stops retrying.
-        return conclude(method, steps)
+            caller.abandon(groups)
+        return conclude(method, groups)
 
     def close(self) -> None:
         """Closes the connections. Running calls continue, and a later call opens new ones."""
-        if closing := _worker.current().close(self._settings):
-            closing.result()
+        close_all(self._callers)
 
     def __enter__(self) -> Self:
         return self
@@ -127,13 +154,24 @@ class AsyncApi(Client):
     """The methods of Api, for asyncio."""
 
     async def call(self, method: str, /, **fields: Any) -> Any:
-        steps = plan(method, fields)
-        await asyncio.wrap_future(_worker.current().run(self._settings, steps))
-        return conclude(method, steps)
+        caller, groups = self._begin(method, fields)
+        try:
+            caller.reserve(groups)
+            for group in groups:
+                group.waiter = settled = asyncio.get_running_loop().create_future()
+                caller.open(group)
+                await asyncio.sleep(0)  # The calls of one turn of the loop share a batch.
+                caller.flush()
+                if group.unsettled:
+                    await settled
+                if group.ends_batch:
+                    break
+        finally:
+            caller.abandon(groups)
+        return conclude(method, groups)
 
     async def aclose(self) -> None:
-        if closing := _worker.current().close(self._settings):
-            await asyncio.wrap_future(closing)
+        close_all(self._callers)
 
     async def __aenter__(self) -> Self:
         return self

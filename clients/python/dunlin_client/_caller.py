@@ -1,16 +1,25 @@
-"""Takes a call from peer to peer, until it has an outcome or its time is up."""
+"""Takes a call from peer to peer, until it has an outcome or its time is up.
 
-import asyncio
+A blocking call that need not wait does its own I/O, and other steps run in threads. The library has no event loop:
+under gevent, Django would take that for the application's own, and refuse every query.
+"""
+
+import math
 import random
 import re
 import ssl
+import threading
 from collections.abc import Iterable
 from dataclasses import replace
-from time import monotonic
+from functools import partial
+from time import monotonic, sleep
 
+from ._group import Failure, Group, wake
 from ._peer import PROBE_S, Exchange, Peer
 from ._peers import Peers, parse_url
-from ._step import Failure, Step
+from ._queue import HOLD_S, Queue
+from ._step import Step
+from ._threads import Pool, start_thread
 
 # The peers remember an idempotency key for at least 30 s, and work on a publish for up to 5 s.
 TIMEOUT_S_MAX = 25
@@ -20,6 +29,7 @@ SLOW_BYTES_PER_S = 50_000
 QUEUE_S_MAX = 3  # On a slow link, a probe waits behind the request's own bytes.
 PAUSE_S = 0.05
 PAUSE_S_MAX = 1
+REQUESTS_MAX = 64
 
 
 class Settings:
@@ -36,63 +46,142 @@ class Settings:
             raise ValueError(f"timeout must be 0.1 to {TIMEOUT_S_MAX} s; a later retry could publish twice")
         if not isinstance(key, str) or re.search(r"[\x00-\x1f\x7f]", key.strip()):
             raise ValueError("api_key must be one line of text")
-        self.headers = {b"content-type": b"application/json", b"x-api-key": key.strip().encode()}
+        self.headers = b"content-type: application/json\r\nx-api-key: %b\r\n" % key.strip().encode()
         self.timeout = timeout
         # Loading the host's CA certificates is slow, and plain HTTP does not need them.
-        self.tls = tls or (
-            ssl.create_default_context() if "https" in schemes else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        )
+        self.tls = tls or (ssl.create_default_context() if "https" in schemes else None)
 
 
 class Caller:
     def __init__(self, settings: Settings) -> None:
         self.peers = Peers(settings.urls, settings.tls)
         self._settings = settings
+        self._slots = threading.Semaphore(REQUESTS_MAX)
+        self._pool = Pool()
+        self._lock = threading.Lock()  # It guards the fields below, and is never held during I/O.
+        self._queue = Queue()
+        self._has_timer = False
 
-    async def _attempt(self, step: Step, peer: Peer, probe_s: float, deadline: float) -> Exchange:
-        body = step.body()
+    def reserve(self, groups: list[Group]) -> None:
+        with self._lock:
+            for group in groups:
+                self._queue.reserve(group)
+
+    def open(self, group: Group) -> None:
+        """Call flush() next."""
+        with self._lock:
+            self._queue.open(group)
+
+    def run(self, group: Group) -> None:
+        """Opens the group, and sends it from this thread if it need not wait."""
+        with self._lock:
+            self._queue.open(group)
+            steps, due = self._queue.take_steps()
+        own = steps.pop() if steps and all(item.group is group for item in steps[-1].items) else None
+        self._start(steps, due)
+        if own:
+            self._run_step(own)
+
+    def abandon(self, groups: list[Group]) -> None:
+        """An interrupted call stops retrying, and the rest of a batch gives up its places in the lanes."""
+        for group in groups:
+            group.abandoned = True
+        for group in groups:
+            if not group.opened:
+                self.open(group)
+        if any(group.unsettled for group in groups):
+            self.flush()
+
+    def flush(self) -> None:
+        with self._lock:
+            steps, due = self._queue.take_steps()
+        self._start(steps, due)
+
+    def _start(self, steps: list[Step], due: float | None) -> None:
+        for step in steps:
+            self._pool.run(partial(self._run_step, step))
+        if due is None:
+            return
+        with self._lock:
+            had_timer, self._has_timer = self._has_timer, True
+        if not had_timer:
+            start_thread(partial(self._flush_when_due, due))
+
+    def _flush_when_due(self, due: float | None) -> None:
+        while due is not None:
+            sleep(max(0, min(due - monotonic(), HOLD_S)))
+            with self._lock:
+                steps, due = self._queue.take_steps()
+                self._has_timer = due is not None
+            self._start(steps, None)
+
+    def _release(self, step: Step, margin_s: float) -> None:
+        with self._lock:
+            ended = self._queue.release(step, margin_s)
+            steps, due = self._queue.take_steps()
+        wake(ended)
+        self._start(steps, due)
+
+    def _attempt(self, step: Step, peer: Peer, probe_s: float) -> Exchange:
+        body = step.request(peer)
         patience = None
         if step.repeatable:
             upload_s = len(body) / SLOW_BYTES_PER_S
-            patience = probe_s + min(upload_s, QUEUE_S_MAX), STUCK_S + upload_s + len(step.open) * STUCK_S_PER_ITEM
+            patience = probe_s + min(upload_s, QUEUE_S_MAX), STUCK_S + upload_s + len(step.items) * STUCK_S_PER_ITEM
         else:
             # This command can be sent only once, so it goes to a peer that has just replied.
-            probe = peer.probe(probe_s)
-            await asyncio.wait([probe], timeout=deadline - monotonic())
-            probed = probe.result() if probe.done() else Exchange()
+            probed = peer.probe(min(probe_s, step.left()))
             if probed.status is None:
                 return replace(probed, sent=False)
-        return await peer.post(step.path, self._settings.headers, body, deadline - monotonic(), patience)
+        return peer.post(step.path, self._settings.headers, body, step.left(), patience)
 
-    async def _run_step(self, step: Step, deadline: float) -> None:
-        rounds = 0
-        while step.open and monotonic() < deadline:
-            peers = await self.peers.in_order(rounds > 0, deadline - monotonic())
-            if not peers:
-                step.fail("DNS", Failure(self.peers.lookup_failure, temporary=True))
-            untrusted = 0
-            for peer in peers:
-                if monotonic() >= deadline:
-                    return
-                exchange = await self._attempt(step, peer, PROBE_S * min(rounds + 1, 3), deadline)
-                if exchange.status is None:
-                    step.fail(peer.label, Failure(exchange.reason, temporary=True, unknown=exchange.sent))
-                else:
-                    step.receive(peer.label, exchange.status, exchange.text)
-                peer.failed_at = monotonic() if exchange.status is None or step.open else 0
-                untrusted += exchange.untrusted
-                if not step.open or untrusted == len(peers):
-                    return
-            pause = min(PAUSE_S * 2**rounds, PAUSE_S_MAX) * random.SystemRandom().uniform(0.5, 1)
-            # An attempt at the last moment would only turn a refusal into an unknown outcome.
-            if monotonic() + pause + PAUSE_S >= deadline:
+    def _run_round(self, step: Step, rounds: int) -> None:
+        """Tries each peer once."""
+        peers = self.peers.in_order(rounds > 0, step.left())
+        if not peers:
+            step.fail("DNS", Failure(self.peers.lookup_failure, temporary=True))
+        if step.left() <= 0:
+            self._release(step, 0)
+        untrusted = 0
+        for peer in peers:
+            if not step.items:
                 return
-            await asyncio.sleep(pause)
+            exchange = self._attempt(step, peer, PROBE_S * min(rounds + 1, 3))
+            if exchange.status is None:
+                step.fail(peer.label, Failure(exchange.reason, temporary=True, unknown=exchange.sent))
+            replied = exchange.status is not None and step.receive(peer, exchange.status, exchange.text)
+            peer.failed_at = 0 if replied else monotonic()
+            untrusted += exchange.untrusted
+            self._release(step, math.inf if untrusted == len(peers) else 0)
+            if exchange.status and not step.items:
+                peer.failed_at = 0
+            elif replied:
+                peer.rank += 1  # A peer that refuses one channel still comes before those that are dead.
+        self._queue.doubt_batches(step)
+
+    def _run_rounds(self, step: Step) -> None:
+        """An attempt at the last moment would only turn a refusal into an unknown outcome."""
+        rounds = 0
+        while step.items:
+            has_slot = self._slots.acquire(timeout=max(0, step.left()))
+            try:
+                self._release(step, 0 if rounds else min(self._settings.timeout / 10, PROBE_S))
+                if has_slot and step.items:
+                    self._run_round(step, rounds)
+            finally:
+                if has_slot:
+                    self._slots.release()
+            if step.items:
+                pause = min(PAUSE_S * 2**rounds, PAUSE_S_MAX) * random.SystemRandom().uniform(0.5, 1)
+                self._release(step, pause + PAUSE_S)
+                sleep(pause if step.items else 0)
             rounds += 1
 
-    async def run(self, steps: list[Step]) -> None:
-        deadline = monotonic() + self._settings.timeout
-        for step in steps:
-            await self._run_step(step, deadline)
-            if step.ends_batch:
-                break
+    def _run_step(self, step: Step) -> None:
+        try:
+            self._run_rounds(step)
+        except BaseException as error:
+            # The lanes must go on, whether the cause is KeyboardInterrupt, a task's time limit or a lack of memory.
+            step.fail("this process", Failure(type(error).__name__, temporary=True, unknown=True))
+            self._release(step, math.inf)
+            raise

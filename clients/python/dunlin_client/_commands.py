@@ -18,6 +18,7 @@ GROUPED = REPEATABLE - {"broadcast", "refresh"}
 MESSAGE_FIELDS = ["data", "b64data", *PublishFields.__annotations__]
 GROUP_COMMANDS_MAX = 1024
 GROUP_BYTES_MAX = 900 << 10  # This leaves room for the methods' names in a request of 1 MiB.
+ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False)
 
 
 @dataclass
@@ -29,7 +30,7 @@ class Command:
 
 
 def encode(value: object) -> bytes:
-    return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode()
+    return ENCODER.encode(value).encode()
 
 
 def check_names(method: str, given: Iterable[str], known: Collection[str]) -> None:

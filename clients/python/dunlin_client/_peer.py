@@ -3,21 +3,34 @@
 A timeout cannot tell a slow request from a dead peer, so a second connection probes the peer while a reply is late.
 """
 
-import asyncio
+import io
+import math
 import random
+import socket
 import ssl
-from contextlib import AbstractAsyncContextManager, nullcontext
+import threading
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
+from http.client import HTTPException, HTTPResponse
 from time import monotonic
-
-import httpx
+from typing import Any, cast
 
 PROBE_S = 1.0
-LIMITS = httpx.Limits(keepalive_expiry=30)  # This is below the idle timeouts of the usual proxies and NAT gateways.
-CONNECTIONS_MAX = 64
+IDLE_S = 30  # This is below the idle timeouts of the usual proxies and NAT gateways.
 RESPONSE_BYTES_MAX = 64 << 20
 
 Patience = tuple[float, float]
+
+
+@dataclass(frozen=True)
+class Url:
+    scheme: str
+    host: str
+    port: int
+    authority: str
+    path: str
 
 
 @dataclass
@@ -28,121 +41,175 @@ class Exchange:
     text: str = ""
     reason: str = "no reply in time"
     sent: bool = False
-    responding: bool = False
     untrusted: bool = False
 
-    async def trace(self, event: str, _info: object) -> None:
-        self.sent |= event.endswith("send_request_headers.started")
 
-    def note(self, error: BaseException | None) -> None:
-        """httpx wraps the error that says what happened. A parser's error is not quoted, as it repeats its input."""
-        self.reason = "the connection ended without a valid reply"
-        while error is not None:
-            if isinstance(error, OSError):
-                self.reason = f"{type(error).__name__}: {error}"
-                self.untrusted = isinstance(error, ssl.SSLCertVerificationError)
-                if error.errno:
-                    return
-            error = error.__cause__ or error.__context__
+class GivenUpError(Exception):
+    """The request is hopeless, for the reason in the message."""
+
+
+class Transfer(io.RawIOBase):
+    """The socket of one request, which watches the deadline and the peer whenever it has to wait."""
+
+    def __init__(self, peer: "Peer", sock: socket.socket, deadline: float, patience: Patience | None) -> None:
+        self._peer = peer
+        self._sock = sock
+        self._deadline = deadline
+        self._probe_s = patience[0] if patience else None
+        # A balancer may pass the probes to another peer, so a reply must also begin in time.
+        self._stuck_at = monotonic() + patience[1] if patience else math.inf
+
+    def _try_until(self, end: float, action: Callable[[], int]) -> int | None:
+        self._sock.settimeout(max(min(end, self._deadline) - monotonic(), 0.001))
+        try:
+            return action()
+        except TimeoutError as error:
+            if error.errno:  # The kernel has given up the connection.
+                raise
+            return None
+
+    def _wait_for(self, action: Callable[[], int]) -> int:
+        while monotonic() < min(self._deadline, self._stuck_at):
+            count = self._try_until(monotonic() + PROBE_S, action)
+            if count is None and self._probe_s is not None:
+                probed_at = monotonic()
+                end = min(probed_at + self._probe_s, self._deadline)
+                # A refused probe proves nothing yet: a stopping peer closes its port, but still replies.
+                count = self._try_until(0 if self._peer.shows_life(probed_at, end) else end, action)
+                if count is None and self._peer.received_at < probed_at and end < self._deadline:
+                    raise GivenUpError("the peer is silent")
+            if count is not None:
+                return count
+        raise GivenUpError("no reply in time")
+
+    def send(self, request: bytes) -> None:
+        rest = memoryview(request)
+        # A server may refuse a request before it has read the body, and its reply says why.
+        with suppress(ConnectionError, ssl.SSLError):
+            while rest:
+                rest = rest[self._wait_for(partial(self._sock.send, rest)) :]
+
+    def readinto(self, buffer: Any) -> int:
+        count = self._wait_for(partial(self._sock.recv_into, buffer))
+        if count:
+            self._peer.received_at, self._stuck_at = monotonic(), math.inf
+        return count
+
+    def readable(self) -> bool:
+        return True
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        """HTTPResponse needs no more of a socket than this."""
+        return io.BufferedReader(self)
+
+
+def is_usable(sock: socket.socket) -> bool:
+    """An idle connection has something to read only if the server has closed it."""
+    try:
+        sock.settimeout(0)
+        sock.recv(1)
+    except OSError as error:
+        return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
+    return False
 
 
 class Peer:
-    def __init__(self, url: httpx.URL, address: str, tls: ssl.SSLContext) -> None:
-        self.label = url.netloc.decode() + ("" if url.host == address else f" ({address})")
+    def __init__(self, url: Url, address: str, tls: ssl.SSLContext | None) -> None:
+        self.label = url.authority + ("" if url.host == address else f" ({address})")
         self.rank = random.SystemRandom().random()  # Each process prefers another peer, which spreads the load.
         self.failed_at = 0.0  # This is 0 while the peer works.
+        self.received_at = 0.0
+        self.halts = False  # Its last batch had the option `halt`, and it knew that.
         self._url = url
-        self._base = str(url.copy_with(host=address))
-        self._tls = tls
-        self._received_at = 0.0
-        self._probe: asyncio.Task[Exchange] | None = None
-        self._slots = asyncio.Semaphore(CONNECTIONS_MAX)
-        # Each transport has one connection, because httpx scans its whole pool and queue for every request.
-        self._idle: list[httpx.AsyncHTTPTransport] = []
-        self._closed = False
+        self._address = address
+        self._tls = tls if url.scheme == "https" else None
+        self._probing = threading.Lock()
+        self._idle: list[tuple[socket.socket, float]] = []
 
-    async def _transfer(self, exchange: Exchange, request: httpx.Request) -> None:
-        request.headers["host"] = self._url.netloc.decode()
-        request.extensions = {"sni_hostname": self._url.raw_host.decode(), "trace": exchange.trace}
-        transport = self._idle.pop() if self._idle else httpx.AsyncHTTPTransport(verify=self._tls, limits=LIMITS)
+    def _connect(self, seconds: float) -> socket.socket:
+        with suppress(IndexError):
+            while True:
+                sock, since = self._idle.pop()
+                if monotonic() - since < IDLE_S and is_usable(sock):
+                    return sock
+                sock.close()
+        end = monotonic() + seconds
+        sock = socket.socket(socket.AF_INET6 if ":" in self._address else socket.AF_INET)
         try:
-            response = await transport.handle_async_request(request)
-            exchange.sent = exchange.responding = True
+            sock.settimeout(max(seconds, 0.001))
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.connect((self._address, self._url.port))
+            sock.settimeout(max(end - monotonic(), 0.001))
+            return self._tls.wrap_socket(sock, server_hostname=self._url.host.rstrip(".")) if self._tls else sock
+        except BaseException:
+            sock.close()
+            raise
+
+    def _transfer(self, exchange: Exchange, transfer: Transfer, request: bytes) -> bool:
+        """Gives True if the connection can take another request."""
+        exchange.sent = True
+        transfer.send(request)
+        with HTTPResponse(cast(socket.socket, transfer)) as response:
+            response.begin()
             body = bytearray()
-            async for chunk in response.aiter_raw():
-                self._received_at = monotonic()
+            while chunk := response.read(1 << 16):
                 body += chunk
                 if len(body) > RESPONSE_BYTES_MAX:
-                    exchange.reason = "the reply is over 64 MiB"
-                    return
-            exchange.status, exchange.text = response.status_code, body.decode(errors="replace")
-        except (httpx.HTTPError, OSError) as error:
-            exchange.note(error)
-        finally:
-            if exchange.status is None or self._closed:
-                await transport.aclose()
-            else:
-                self._idle.append(transport)
+                    raise GivenUpError("the reply is over 64 MiB")
+        if response.length:
+            raise GivenUpError("the reply was cut short")
+        exchange.status, exchange.text = response.status, body.decode(errors="replace")
+        return not response.will_close
 
-    async def _exchange(self, request: httpx.Request, seconds: float, patience: Patience | None = None) -> Exchange:
-        exchange = Exchange()
-        slot: AbstractAsyncContextManager[None] = self._slots if request.method == "POST" else nullcontext()
-
-        async def transfer() -> None:
-            async with slot:
-                await self._transfer(exchange, request)
-
-        tasks = [asyncio.create_task(transfer())]
-        if patience:
-            tasks.append(asyncio.create_task(self._watch(exchange, *patience)))
+    def _exchange(self, request: bytes, seconds: float, patience: Patience | None = None) -> Exchange:
+        exchange, deadline, idle = Exchange(), monotonic() + seconds, self._idle
+        sock, is_kept = None, False
         try:
-            done, _ = await asyncio.wait(tasks, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+            sock = self._connect(min(seconds, PROBE_S + patience[0]) if patience else seconds)
+            is_kept = self._transfer(exchange, Transfer(self, sock, deadline, patience), request)
+        except GivenUpError as error:
+            exchange.reason = str(error)
+        except OSError as error:
+            exchange.reason = f"{type(error).__name__}: {error}"
+            exchange.untrusted = isinstance(error, ssl.SSLCertVerificationError)
+        except (HTTPException, ValueError):  # A parser's error is not quoted, as it repeats its input.
+            exchange.reason = "the connection ended without a valid reply"
         finally:
-            # `sent` is final only when the transfer has ended. anyio can absorb a cancellation while it connects.
-            while running := [task for task in tasks if task.cancel()]:
-                await asyncio.wait(running, timeout=0.1)
-        for task in done:
-            task.result()
+            if sock and is_kept and idle is self._idle:
+                idle.append((sock, monotonic()))
+            elif sock:
+                sock.close()
         return exchange
 
-    async def _watch(self, exchange: Exchange, probe_s: float, stuck_s: float) -> None:
-        """Returns when the request is hopeless. `stuck_s` is needed as a balancer may pass probes to another peer."""
-        began = monotonic()
-        while exchange.responding or monotonic() - began < stuck_s:
-            await asyncio.sleep(PROBE_S)
-            probed_at = monotonic()
-            if (await asyncio.shield(self.probe(probe_s))).status is None:
-                # A refused probe proves nothing yet: a stopping peer closes its port, but still replies.
-                await asyncio.sleep(probed_at + probe_s - monotonic())
-                if self._received_at < probed_at:
-                    exchange.reason = "the peer is silent"
-                    return
+    def _head(self, method: str, path: str) -> bytes:
+        return f"{method} {self._url.path}{path} HTTP/1.1\r\nhost: {self._url.authority}\r\n".encode()
 
-    def probe(self, seconds: float) -> asyncio.Task[Exchange]:
+    def probe(self, seconds: float) -> Exchange:
         """Any status shows that the peer is alive, because a proxy may forward only the API."""
-        if self._probe is None or self._probe.done():
-            self._probe = asyncio.create_task(self._exchange(httpx.Request("GET", self._base + "healthz"), seconds))
-        return self._probe
+        return self._exchange(self._head("GET", "healthz") + b"\r\n", seconds)
+
+    def shows_life(self, since: float, end: float) -> bool:
+        """Late requests take turns, so that one probe serves them all."""
+        if self._probing.acquire(timeout=max(end - monotonic(), 0)):
+            try:
+                if self.received_at < since:
+                    self.probe(end - monotonic())
+            finally:
+                self._probing.release()
+        return self.received_at >= since
 
     def recheck(self) -> None:
-        """No call waits to find out whether a failed peer is back."""
+        if self.probe(PROBE_S).status is not None:
+            self.failed_at = 0
 
-        def probed(probe: asyncio.Task[Exchange]) -> None:
-            if probe.result().status is not None:
-                self.failed_at = 0
+    def post(self, method: str, headers: bytes, body: bytes, seconds: float, patience: Patience | None) -> Exchange:
+        """`patience` is the time for a probe, and for the reply to begin. Without it, only `seconds` counts."""
+        request = b"%b%bcontent-length: %d\r\n\r\n%b" % (self._head("POST", f"api/{method}"), headers, len(body), body)
+        return self._exchange(request, seconds, patience)
 
-        self.failed_at = monotonic()
-        self.probe(PROBE_S).add_done_callback(probed)
-
-    async def post(
-        self, method: str, headers: dict[bytes, bytes], body: bytes, seconds: float, patience: Patience | None
-    ) -> Exchange:
-        """`patience` has the limits for _watch(). Without it, the request gets all its `seconds`."""
-        request = httpx.Request("POST", f"{self._base}api/{method}", headers=headers, content=body)
-        return await self._exchange(request, seconds, patience)
-
-    async def close(self) -> None:
+    def close(self) -> None:
         """A running request continues, and closes its connection when it ends."""
-        self._closed = True
-        while self._idle:
-            await self._idle.pop().aclose()
+        idle, self._idle = self._idle, []
+        with suppress(IndexError):
+            while True:
+                idle.pop()[0].close()

@@ -1,58 +1,26 @@
-"""One request through all its attempts: what remains to be sent, and what is known of each item. It does no I/O.
-
-An item is a command, or one channel of a broadcast. Once an attempt may have run it, only a success removes the doubt.
-"""
+"""One request through all its attempts: what to send, and what a reply means for each item. It does no I/O."""
 
 import json
 import re
-from dataclasses import dataclass, replace
-from typing import Any
+from dataclasses import replace
+from time import monotonic
+from typing import Any, Literal
 
-from ._commands import CONTROLS, REPEATABLE, Command, encode
-from ._error import OUTCOMES, ApiError, Outcome, combine
+from ._commands import CONTROLS, REPEATABLE, encode
+from ._group import Failure, Item
+from ._peer import Peer
 
 UNAVAILABLE = 100
 OVERLOADED = 111
 OUTCOME_UNKNOWN = 1000
+HALTED = 1001
 ADVICE = {
     401: "check api_key",
     403: "access is denied; peers with api.client_ca need a client certificate in tls",
     404: "check the method, and the server's port and path",
     413: "the request is too large",
 }
-
-
-@dataclass(frozen=True)
-class Failure:
-    reason: str
-    temporary: bool = False
-    unknown: bool = False
-    code: int | None = None
-    status: int | None = None
-
-
-NOT_SENT = Failure("it was not sent, because an earlier command failed or the time was up")
 PARTIAL = Failure("a peer that may have clients did not reply", temporary=True, unknown=True)
-
-
-@dataclass
-class Item:
-    command: Command
-    channel: str | None
-    open: bool = True
-    unknown: bool = False
-    failure: Failure | None = NOT_SENT
-    result: object = None
-
-    def outcome(self) -> object:
-        if self.failure is None:
-            return self.result
-        outcome: Outcome = "unknown" if self.unknown else "refused"
-        key = self.command.key
-        subject = self.command.method + (f' for "{self.channel}"' if self.channel else "")
-        advice = f"; repeat it only with idempotency_key {key}" if self.unknown and key else ""
-        message = f"{subject} {OUTCOMES[outcome]}: {self.failure.reason}{advice}"
-        return ApiError(message, outcome, self.failure.code, self.failure.status, key, self.channel)
 
 
 def member(value: object, *names: str) -> Any:
@@ -89,63 +57,122 @@ def api_failure(method: str, reply: object) -> Failure | None:
     return Failure(reason, code in (UNAVAILABLE, OVERLOADED, OUTCOME_UNKNOWN), code == OUTCOME_UNKNOWN, code)
 
 
+def first_of_each_channel(items: list[Item]) -> list[Item]:
+    firsts: dict[str | None, Item] = {}
+    for item in items:
+        firsts.setdefault(item.channel, item)
+    return list(firsts.values())
+
+
 class Step:
-    def __init__(self, commands: list[Command], pipeline: bool = False) -> None:
-        """All `commands` have the same method."""
-        self._first = commands[0]
-        self._pipeline = pipeline
-        self._items = [Item(command, channel) for command in commands for channel in command.channels]
-        self.method = self._first.method
+    def __init__(self, items: list[Item]) -> None:
+        """The `items` belong to one group, or all to shared groups."""
+        self.items = items
+        self._group = items[0].group
+        self._sent: list[Item] = []
+        self._returned: set[Item] = set()
+        self.method = self.path = self._group.method
         self.repeatable = self.method in REPEATABLE
-        self.path = "batch" if len(commands) > 1 else self.method
+        self.attempts = 0
+        # This is what the attempts have shown about shared batches.
+        self.batches: Literal["work", "fail", "are blocked"] | None = None
 
-    @property
-    def open(self) -> list[Item]:
-        return [item for item in self._items if item.open]
+    def left(self) -> float:
+        """Gives the time until the first deadline."""
+        return min(item.group.deadline for item in self.items) - monotonic()
 
-    @property
-    def ends_batch(self) -> bool:
-        """Later commands must not overtake one that may yet run, and are pointless without a peer that accepts us."""
-        return any(it.failure and (it.open or it.unknown or it.failure.status in (401, 403)) for it in self._items)
-
-    def body(self) -> bytes:
+    def request(self, peer: Peer) -> bytes:
+        """Sets `path`, and gives the body."""
+        shared = self._group.shared
+        # A peer that does not halt would let a channel's second publish overtake a first one that it refuses.
+        items = self._sent = first_of_each_channel(self.items) if shared and not peer.halts else self.items
+        self.attempts += 1
+        self.path = "batch" if self.method != "broadcast" and len(self.items) > 1 else self.method
         if self.path == "broadcast":
-            return b'{"channels":%b,%b' % (encode([item.channel for item in self.open]), self._first.body[1:])
+            return b'{"channels":%b,%b' % (encode([item.channel for item in items]), items[0].command.body[1:])
         if self.path != "batch":
-            return self._first.body
-        commands = b",".join(b'{"%b":%b}' % (self.method.encode(), item.command.body) for item in self.open)
-        return b'{"pipeline":%b,"commands":[%b]}' % (encode(self._pipeline), commands)
+            return items[0].command.body
+        method, halt = self.method.encode(), b'"halt":true,' if shared else b""
+        commands = b",".join([b'{"%b":%b}' % (method, item.command.body) for item in items])
+        return b'{"pipeline":%b,%b"commands":[%b]}' % (encode(self._group.pipeline or shared), halt, commands)
 
-    def fail(self, where: str, failure: Failure, only: Item | None = None) -> None:
+    @property
+    def _is_shared_batch(self) -> bool:
+        return self._group.shared and self.path == "batch"
+
+    def _fail_items(self, where: str, failure: Failure, items: list[Item]) -> None:
         failure = replace(failure, reason=f"{where}: {failure.reason}")
-        for item in [only] if only else self.open:
+        for item in items:
             item.unknown |= failure.unknown
             item.open = failure.temporary and (self.repeatable or not item.unknown)
             # A peer's error code explains more than another peer's silence.
             if failure.code or not (item.open and item.failure and item.failure.code):
                 item.failure = failure
 
-    def receive(self, where: str, status: int, text: str) -> None:
-        items = self.open
+    def fail(self, where: str, failure: Failure) -> None:
+        """The request has failed as a whole."""
+        if self._is_shared_batch and not failure.temporary:
+            # One message can cause 400 or 413. Any other refusal probably comes from a proxy that passes no batch.
+            if failure.status not in (400, 413):
+                self.batches = "are blocked"
+            self.split()
+            return
+        if self._is_shared_batch and failure.unknown:
+            self.batches = self.batches or "fail"
+        self._fail_items(where, failure, self._sent if failure.unknown else self.items)
+
+    def split(self) -> None:
+        """Gives up the batch, so that each publish gets a request of its own."""
+        self._returned.update(self.items)
+        for item in self.items:
+            item.alone = True
+
+    def receive(self, peer: Peer, status: int, text: str) -> bool:
+        """Gives False if the response is not the API's reply."""
         body = parse_json(text) if status == 200 else None
         lists = {"batch": member(body, "replies"), "broadcast": member(body, "result", "responses")}
         replies = lists.get(self.path, [body])
-        if body is None or not isinstance(replies, list) or len(replies) != len(items):
-            self.fail(where, api_failure(self.method, body) or http_failure(status, text))
-            return
-        for item, reply in zip(items, replies, strict=True):
-            result = member(reply, self.method if self.path == "batch" else "result")
-            if not isinstance(result, dict):
-                self.fail(where, api_failure(self.method, reply) or http_failure(status, ""), item)
-            elif result.get("partial") and self.method in CONTROLS:
-                self.fail(where, PARTIAL, item)
-            else:
+        if body is None or not isinstance(replies, list) or len(replies) != len(self._sent):
+            error = api_failure(self.method, body)
+            self.fail(peer.label, error or http_failure(status, text))
+            return error is not None
+        failed: set[Item] = set()
+        name = self.method if self.path == "batch" else "result"
+        for item, reply in zip(self._sent, replies, strict=True):
+            result = member(reply, name)
+            if isinstance(result, dict) and not (self.method in CONTROLS and result.get("partial")):
                 item.result, item.open, item.failure = result, False, None
+                continue
+            failure = PARTIAL if isinstance(result, dict) else api_failure(self.method, reply)
+            if not (failure and failure.code == HALTED and self._is_shared_batch):
+                self._fail_items(peer.label, failure or http_failure(status, ""), [item])
+                failed.add(item)
+        if self._is_shared_batch:
+            self.batches = "work"
+            peer.halts = member(body, "halt") is True
+            self._keep_only(failed)
+        return isinstance(body, dict)
 
-    def outcomes(self) -> list[object]:
-        """Gives a result or an ApiError for each command."""
-        parts = [item.outcome() for item in self._items]
-        if self.method != "broadcast":
-            return parts
-        responses = [None if isinstance(part, ApiError) else {"result": part} for part in parts]
-        return [combine("broadcast", parts, {"responses": responses}, self._first.key)]
+    def _keep_only(self, failed: set[Item]) -> None:
+        """Only a channel's first open publish is retried here, if it has failed. The others return to the queue."""
+        published: set[str | None] = set()
+        for item in reversed(self.items):
+            if item.failure is None:
+                published.add(item.channel)
+            elif item.channel in published and not item.unknown:
+                # Kafka can take a publish after it has refused an earlier one, whose retry would then break the order.
+                item.open = False
+        still_open = [item for item in self.items if item.open]
+        self._returned.update(set(still_open) - failed.intersection(first_of_each_channel(still_open)))
+
+    def release(self, margin_s: float) -> tuple[list[Item], list[Item]]:
+        """Removes the items that have ended or have less time than `margin_s`, and those that return to the queue."""
+        limit = monotonic() + margin_s
+        ended: list[Item] = []
+        returned: list[Item] = []
+        kept: list[Item] = []
+        for item in self.items:
+            ends = not item.open or item.group.deadline <= limit or item.group.abandoned
+            (ended if ends else returned if item in self._returned else kept).append(item)
+        self.items = kept
+        return ended, returned

@@ -1,5 +1,6 @@
 // The backend libraries behind one interface, so that each test holds all of them to the same rules.
 // create() gives api(method, args, fields), with the method's name in the HTTP API. The option tls names files.
+// api.start() is the same, but asyncio begins such calls in one event loop, in their order.
 import { spawn } from 'node:child_process';
 import dns from 'node:dns';
 import { once } from 'node:events';
@@ -50,7 +51,8 @@ const node = {
   async create(servers, options = {}) {
     const tls = options.tls && Object.fromEntries(Object.entries(options.tls).map(([name, path]) => [name, readFileSync(path)]));
     const api = createApi(servers, { ...DEFAULTS, ...options, tls });
-    return (method, args = [], fields = undefined) => api[method.replace(/_(.)/, (_, first) => first.toUpperCase())](...args, fields);
+    const call = (method, args = [], fields = undefined) => api[method.replace(/_(.)/, (_, first) => first.toUpperCase())](...args, fields);
+    return Object.assign(call, { start: call });
   },
 };
 
@@ -59,7 +61,9 @@ const python = (name) => ({
   sign: (key, claims, options = {}) => askPython('sign', key, claims, options),
   async create(servers, options) {
     const client = await askPython('create', servers, { ...DEFAULTS, ...options }, name === 'asyncio');
-    return (method, args = [], fields = {}) => askPython('call', client, method, args, fields);
+    const [call, start] = ['call', name === 'asyncio' ? 'start' : 'call'].map((action) =>
+      (method, args = [], fields = {}) => askPython(action, client, method, args, fields));
+    return Object.assign(call, { start });
   },
 });
 

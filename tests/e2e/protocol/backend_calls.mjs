@@ -156,3 +156,6 @@ story('the README for Python, installed from a wheel and from a git URL', async 
 
 story('threads and forked processes share a Python client', () =>
   outputOf(PYTHON, [inCheckout('tests/e2e/sdk/backend_forks.py'), peer.url, KEY], { env: PYTHON_ENV }));
+
+story('Python publishes under gevent without an event loop, and while it exits', async () =>
+  assert.equal(await outputOf(PYTHON, [inCheckout('tests/e2e/sdk/backend_hosts.py'), peer.url, KEY], { env: PYTHON_ENV }), '201\n'));

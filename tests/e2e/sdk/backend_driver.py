@@ -7,6 +7,8 @@ import socket
 import ssl
 import sys
 import threading
+from concurrent.futures import Future
+from functools import partial
 from typing import Any
 
 from dunlin_client import Api, ApiError, AsyncApi, sign_token
@@ -49,14 +51,22 @@ def describe(error: Exception) -> dict[str, Any]:
 
 
 def serve(number: int, action: str, *args: Any) -> None:
+    actions = {"create": create, "call": call, "sign": sign, "names": names.update, "end": Future.result}
     try:
-        reply = {"result": {"create": create, "call": call, "sign": sign, "names": names.update}[action](*args)}
+        reply = {"result": actions[action](*args)}
     except Exception as error:
         reply = {"error": describe(error)}
     with printing:
         print(json.dumps({"id": number, **reply}), flush=True)
 
 
+loop = asyncio.new_event_loop()
+threading.Thread(target=loop.run_forever, daemon=True).start()
 for line in sys.stdin:
     request = json.loads(line, object_hook=lambda it: bytes(it["data"]) if it.get("type") == "Buffer" else it)
-    threading.Thread(target=serve, args=request, daemon=True).start()
+    if request[1] == "start":
+        number, _, client, method, args, fields = request
+        started = asyncio.run_coroutine_threadsafe(getattr(clients[client], method)(*args, **fields), loop)
+        started.add_done_callback(partial(serve, number, "end"))
+    else:
+        threading.Thread(target=serve, args=request, daemon=True).start()

@@ -1,0 +1,72 @@
+// The commands of one call that may share a request, and what is known of each item.
+// An item is a command, or one channel of a broadcast. Once an attempt may have run it, only a success removes the doubt.
+import { ApiError, combine } from './error.js';
+
+const NOT_SENT = { reason: 'it was not sent, because an earlier command failed or the time was up' };
+
+/** @typedef {import('./commands.js').Command} Command */
+/** @typedef {{ reason: string, temporary?: boolean, unknown?: boolean, code?: number, status?: number }} Failure */
+/**
+ * @typedef {object} Item
+ * @property {Group} group
+ * @property {Command} command
+ * @property {string} [channel]
+ * @property {boolean} open Another attempt could still succeed.
+ * @property {boolean} unknown An attempt may have run it.
+ * @property {Failure} [failure]
+ * @property {object} [result]
+ * @property {'waiting' | 'ready' | 'taken' | 'settled'} state The queue sets it.
+ * @property {Item} [next] The next publish to its channel.
+ * @property {boolean} [alone] A batch with it was rejected as a whole.
+ */
+
+export class Group {
+  opened = false; // The call's earlier groups have ended.
+  #commands;
+  #unsettled;
+  #resolve = () => {};
+
+  /**
+   * @param {Command[]} commands These have the same method.
+   * @param {{ deadline: number, pipeline?: boolean, shared?: boolean }} terms A shared group may join other calls in a batch.
+   */
+  constructor(commands, { deadline, pipeline = false, shared = false }) {
+    this.#commands = commands;
+    this.method = commands[0].method;
+    this.ordered = this.method === 'publish' || this.method === 'broadcast';
+    this.deadline = deadline;
+    this.pipeline = pipeline;
+    this.shared = shared;
+    /** @type {Item[]} */
+    this.items = commands.flatMap((command) =>
+      command.channels.map((channel) => ({ group: this, command, channel, open: true, unknown: false, failure: NOT_SENT, state: 'waiting' })));
+    this.#unsettled = this.items.length;
+    /** @type {Promise<void>} */
+    this.settled = new Promise((resolve) => (this.#resolve = resolve));
+    if (this.#unsettled === 0) this.#resolve();
+  }
+
+  /** @param {Item} item */
+  settle(item) {
+    item.state = 'settled';
+    if (--this.#unsettled === 0) this.#resolve();
+  }
+
+  /** Later commands must not overtake one that may yet run, and are pointless without a peer that accepts us. */
+  get endsBatch() {
+    return this.items.some(({ open, unknown, failure }) => failure && (open || unknown || [401, 403].includes(failure.status ?? 0)));
+  }
+
+  /** Gives a result or an ApiError for each command. @returns {unknown[]} */
+  outcomes() {
+    const parts = this.items.map(({ command, channel, unknown, failure, result }) => {
+      if (!failure) return result;
+      const advice = unknown && command.key ? `; repeat it only with idempotency_key ${command.key}` : '';
+      const details = { ...failure, channel, idempotencyKey: command.key };
+      return new ApiError(this.method, unknown ? 'unknown' : 'refused', failure.reason + advice, details);
+    });
+    if (this.method !== 'broadcast') return parts;
+    const responses = parts.map((part) => (part instanceof ApiError ? null : { result: part }));
+    return [combine('broadcast', parts, { responses }, this.#commands[0].key)];
+  }
+}

@@ -1,0 +1,154 @@
+// Decides when an item is sent, and with which others.
+// (1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
+// (2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
+//     Kafka topic shares no request with other channels. Any other group has a line of its own.
+// (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
+import { Buffer } from 'node:buffer';
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
+import { GROUP_COMMANDS_MAX } from './commands.js';
+import { Step } from './step.js';
+
+const HOLD_MS = 20; // It counts for each running step of the line, so that slow requests cannot take all connections.
+const BATCH_BYTES_MAX = 256 << 10;
+const NO_BATCHES_MS = 30_000;
+
+/** @typedef {import('./group.js').Group} Group */
+/** @typedef {import('./group.js').Item} Item */
+/** `depth` limits the lane's items in one step, so that a run of refusals is not sent again and again.
+ *  @typedef {{ first: Item, last: Item, depth: number }} Lane */
+/** @typedef {{ key: unknown, ready: Set<Item>, running: number, holder?: Step }} Line */
+/** Call `release` after each attempt. @typedef {(step: Step, release: (marginMs: number) => void) => Promise<void>} Send */
+
+export class Queue {
+  /** @type {Map<string | undefined, Lane>} */
+  #lanes = new Map();
+  /** @type {Map<unknown, Line>} */
+  #lines = new Map();
+  /** @type {Set<Line>} */
+  #changed = new Set();
+  #batchesWork = false;
+  #noBatchesUntil = 0;
+  #send;
+
+  /** @param {Send} send */
+  constructor(send) {
+    this.#send = send;
+  }
+
+  /** Fixes the order of the group's publishes. The group must be opened later, even if it is not to run. @param {Group} group */
+  reserve(group) {
+    for (const item of group.ordered ? group.items : []) {
+      const lane = this.#lanes.get(item.channel);
+      if (lane) lane.last = lane.last.next = item;
+      else this.#lanes.set(item.channel, { first: item, last: item, depth: GROUP_COMMANDS_MAX });
+    }
+  }
+
+  /** @param {Group} group */
+  open(group) {
+    group.opened = true;
+    for (const item of group.items) this.#advance(item);
+    this.#flush();
+  }
+
+  /** Puts the first item of this item's lane into its line, unless it is there or in a step. @param {Item} item */
+  #advance(item) {
+    const lane = item.group.ordered ? this.#lanes.get(item.channel) : undefined;
+    if (lane) {
+      while (lane.first.state === 'settled' && lane.first.next) lane.first = lane.first.next;
+      if (lane.first.state === 'settled') this.#lanes.delete(item.channel);
+    }
+    const first = lane?.first ?? item;
+    if (first.state !== 'waiting' || !first.group.opened) return;
+    const key = first.group.shared ? (/^\$?([^:]*):/.exec(first.channel ?? '')?.[1] ?? '') : first.group;
+    const line = this.#lines.get(key) ?? { key, ready: new Set(), running: 0 };
+    first.state = 'ready';
+    line.ready.add(first);
+    this.#lines.set(key, line);
+    this.#changed.add(line);
+  }
+
+  /** @param {Item} item */
+  #mayJoin(item) {
+    return item.group.shared && !item.alone && performance.now() >= this.#noBatchesUntil;
+  }
+
+  /** Takes publishes from the first lanes of the line, as many as fit into a batch. @param {Line} line */
+  #takeBatch(line) {
+    const items = [];
+    let bytes = 0;
+    for (const first of line.ready) {
+      let depth = this.#lanes.get(first.channel)?.depth ?? 1;
+      for (let item = /** @type {Item | undefined} */ (first); item && depth > 0; item = item.next) {
+        if (item.state === 'settled') continue;
+        if (!item.group.shared || item.alone) break;
+        bytes += Buffer.byteLength(item.command.json);
+        if (items.length === GROUP_COMMANDS_MAX || (items.length > 0 && bytes > BATCH_BYTES_MAX)) return items;
+        items.push(item);
+        depth--;
+      }
+      if (first.alone) break;
+    }
+    return items;
+  }
+
+  #flush() {
+    for (const line of this.#changed) {
+      while (line.ready.size > 0 && !line.holder) {
+        const [first] = line.ready;
+        const joins = this.#mayJoin(first);
+        const items = joins ? this.#takeBatch(line) : first.group.shared ? [first] : [...line.ready];
+        for (const item of items) line.ready.delete(Object.assign(item, { state: 'taken' }));
+        this.#run(line, new Step(items), joins);
+      }
+      if (line.running === 0 && !line.holder) this.#lines.delete(line.key);
+    }
+    this.#changed.clear();
+  }
+
+  /** @param {Step} step @param {number} marginMs */
+  #release(step, marginMs) {
+    const { ended, returned } = step.release(marginMs);
+    for (const item of ended) item.group.settle(item);
+    for (const item of returned) item.state = 'waiting';
+    for (const item of [...ended, ...returned]) {
+      const lane = item.group.shared && this.#lanes.get(item.channel);
+      if (lane) lane.depth = item.state === 'settled' ? lane.depth + 1 : 2;
+    }
+    for (const item of [...ended, ...returned]) this.#advance(item);
+    this.#batchesWork ||= step.batches === 'work';
+    if (step.batches === 'are blocked') this.#noBatchesUntil = performance.now() + NO_BATCHES_MS;
+    this.#flush();
+  }
+
+  /** A proxy may give 502 or nothing for a path that it does not pass. Call this after all peers have failed. @param {Step} step */
+  doubtBatches(step) {
+    if (this.#batchesWork || step.batches !== 'fail') return;
+    step.batches = 'are blocked';
+    step.split();
+  }
+
+  /** @param {Line} line @param {Step} step @param {boolean} holds */
+  async #run(line, step, holds) {
+    const flushLine = () => {
+      this.#changed.add(line);
+      this.#flush();
+    };
+    const endHold = () => {
+      clearTimeout(timer);
+      if (line.holder !== step) return;
+      line.holder = undefined;
+      flushLine();
+    };
+    line.running++;
+    if (holds) line.holder = step;
+    const timer = holds ? setTimeout(endHold, HOLD_MS * line.running) : undefined;
+    await this.#send(step, (marginMs) => {
+      this.#release(step, marginMs);
+      // Callers that get their results now can still join the next batch.
+      if (line.holder === step && (step.attempts > 0 || step.items.length === 0)) setImmediate(endHold);
+    });
+    line.running--;
+    flushLine();
+  }
+}

@@ -1,0 +1,96 @@
+"""The commands of one call that may share a request, and what is known of each item.
+
+An item is a command, or one channel of a broadcast. Once an attempt may have run it, only a success removes the doubt.
+"""
+
+import asyncio
+import threading
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from ._commands import Command
+from ._error import OUTCOMES, ApiError, Outcome, combine
+
+
+@dataclass(frozen=True)
+class Failure:
+    reason: str
+    temporary: bool = False
+    unknown: bool = False
+    code: int | None = None
+    status: int | None = None
+
+
+NOT_SENT = Failure("it was not sent, because an earlier command failed or the time was up")
+
+
+@dataclass(eq=False, slots=True)
+class Item:
+    group: "Group"
+    command: Command
+    channel: str | None
+    open: bool = True  # Another attempt could still succeed.
+    unknown: bool = False  # An attempt may have run it.
+    failure: Failure | None = NOT_SENT
+    result: object = None
+    state: Literal["waiting", "ready", "taken", "settled"] = "waiting"  # The queue sets it.
+    alone: bool = False  # A batch with it was rejected as a whole.
+
+    def outcome(self) -> object:
+        if self.failure is None:
+            return self.result
+        outcome: Outcome = "unknown" if self.unknown or self.state == "taken" else "refused"
+        key = self.command.key
+        subject = self.command.method + (f' for "{self.channel}"' if self.channel else "")
+        advice = f"; repeat it only with idempotency_key {key}" if outcome == "unknown" and key else ""
+        message = f"{subject} {OUTCOMES[outcome]}: {self.failure.reason}{advice}"
+        return ApiError(message, outcome, self.failure.code, self.failure.status, key, self.channel)
+
+
+class Group:
+    def __init__(self, commands: list[Command], deadline: float, pipeline: bool = False, shared: bool = False) -> None:
+        """All `commands` have the same method. A `shared` group may join other calls in a batch."""
+        self._key = commands[0].key
+        self.method = commands[0].method
+        self.ordered = self.method in ("publish", "broadcast")
+        self.deadline = deadline
+        self.pipeline = pipeline
+        self.shared = shared
+        self.items = [Item(self, command, channel) for command in commands for channel in command.channels]
+        self.unsettled = len(self.items)
+        self.opened = False  # The call's earlier groups have ended.
+        self.abandoned = False  # Its caller waits no longer, so it gets no further attempt.
+        self.waiter: threading.Event | asyncio.Future[None] | None = None
+
+    @property
+    def ends_batch(self) -> bool:
+        """Later commands must not overtake one that may yet run, and are pointless without a peer that accepts us."""
+        return any(it.failure and (it.open or it.unknown or it.failure.status in (401, 403)) for it in self.items)
+
+    def outcomes(self) -> list[object]:
+        """Gives a result or an ApiError for each command."""
+        parts = [item.outcome() for item in self.items]
+        if self.method != "broadcast":
+            return parts
+        responses: list[Any] = [None if isinstance(part, ApiError) else {"result": part} for part in parts]
+        return [combine("broadcast", parts, {"responses": responses}, self._key)]
+
+
+def _resolve(futures: list[asyncio.Future[None]]) -> None:
+    for future in futures:
+        if not future.done():
+            future.set_result(None)
+
+
+def wake(groups: list[Group]) -> None:
+    """An event loop is woken once for all its calls, which is cheaper, and lets their next calls share a batch."""
+    loops: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+    for group in groups:
+        if isinstance(group.waiter, asyncio.Future):
+            loops.setdefault(group.waiter.get_loop(), []).append(group.waiter)
+        elif group.waiter:
+            group.waiter.set()
+    for loop, futures in loops.items():
+        with suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(_resolve, futures)

@@ -1,0 +1,164 @@
+"""Decides when an item is sent, and with which others. It does no I/O, and its user holds a lock.
+
+(1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
+(2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
+    Kafka topic shares no request with other channels. Any other group has a line of its own.
+(3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
+"""
+
+from collections import deque
+from dataclasses import dataclass, field
+from time import monotonic
+
+from ._commands import GROUP_COMMANDS_MAX
+from ._group import Group, Item
+from ._step import Step
+
+HOLD_S = 0.02  # It counts for each running step of the line, so that slow requests cannot take all connections.
+BATCH_BYTES_MAX = 256 << 10
+NO_BATCHES_S = 30
+# A step releases each item at its deadline, unless a signal's exception has hit its thread between two statements.
+LOST_S = 1
+
+
+@dataclass(slots=True)
+class Lane:
+    items: deque[Item] = field(default_factory=deque)
+    depth: int = GROUP_COMMANDS_MAX  # This limits its items in one step, so that a run of refusals costs little.
+
+
+@dataclass(eq=False)
+class Line:
+    key: object
+    ready: deque[Item] = field(default_factory=deque)
+    running: int = 0
+    holder: Step | None = None
+    held_until: float = 0
+
+
+def namespace_of(channel: str | None) -> str:
+    prefix, colon, _ = (channel or "").removeprefix("$").partition(":")
+    return prefix if colon else ""
+
+
+class Queue:
+    def __init__(self) -> None:
+        self._lanes: dict[str | None, Lane] = {}
+        self._lines: dict[object, Line] = {}
+        self._line_of: dict[Step, Line] = {}
+        self._changed: dict[Line, None] = {}
+        self._batches_work = False
+        self._no_batches_until = 0.0
+
+    def reserve(self, group: Group) -> None:
+        """Fixes the order of the group's publishes. The group must be opened later, even if it is abandoned."""
+        for item in group.items if group.ordered else ():
+            if item.channel not in self._lanes:
+                self._lanes[item.channel] = Lane()
+            self._lanes[item.channel].items.append(item)
+
+    def open(self, group: Group) -> None:
+        group.opened = True
+        self._advance(group.items)
+
+    def _first_of_lane(self, channel: str | None, lost_before: float) -> Item | None:
+        items = lane.items if (lane := self._lanes.get(channel)) else None
+        while items and (
+            items[0].state == "settled" or (items[0].state == "taken" and items[0].group.deadline < lost_before)
+        ):
+            items.popleft()
+        if not items:
+            self._lanes.pop(channel, None)
+        return items[0] if items else None
+
+    def _advance(self, items: list[Item]) -> None:
+        """Puts the first item of each item's lane into its line, unless it is there or in a step."""
+        lost_before = monotonic() - LOST_S
+        for item in items:
+            first = self._first_of_lane(item.channel, lost_before) if item.group.ordered else item
+            if first is None or first.state != "waiting" or not first.group.opened:
+                continue
+            key = namespace_of(first.channel) if first.group.shared else first.group
+            line = self._lines.get(key) or self._lines.setdefault(key, Line(key))
+            first.state = "ready"
+            line.ready.append(first)
+            self._changed[line] = None
+
+    def _take_batch(self, line: Line) -> list[Item]:
+        """Takes publishes from the first lanes of the line, as many as fit into a batch."""
+        items: list[Item] = []
+        size = 0
+        while line.ready and not line.ready[0].alone:
+            lane = self._lanes[line.ready[0].channel]
+            end = len(items) + lane.depth
+            for item in lane.items:
+                if item.state == "settled":
+                    continue
+                if not item.group.shared or item.alone or len(items) == end:
+                    break
+                size += len(item.command.body)
+                if len(items) == GROUP_COMMANDS_MAX or (items and size > BATCH_BYTES_MAX):
+                    return items
+                items.append(item)
+                if item.state == "ready":
+                    line.ready.popleft()
+        return items
+
+    def _take_step(self, line: Line, now: float) -> Step:
+        first = line.ready[0]
+        joins = first.group.shared and not first.alone and now >= self._no_batches_until
+        count = 1 if first.group.shared else len(line.ready)
+        step = Step(self._take_batch(line) if joins else [line.ready.popleft() for _ in range(count)])
+        for item in step.items:
+            item.state = "taken"
+        self._line_of[step] = line
+        line.running += 1
+        if joins:
+            line.holder, line.held_until = step, now + HOLD_S * line.running
+        return step
+
+    def take_steps(self) -> tuple[list[Step], float | None]:
+        """Gives the steps that can begin, and the time at which more can, unless a release comes first."""
+        steps = []
+        now = monotonic()
+        for line in list(self._changed):
+            while line.ready and now >= line.held_until:
+                steps.append(self._take_step(line, now))
+            if not line.ready:
+                del self._changed[line]
+            if not line.ready and not line.running:
+                del self._lines[line.key]
+        return steps, min((line.held_until for line in self._changed), default=None)
+
+    def release(self, step: Step, margin_s: float) -> list[Group]:
+        """Call this after each attempt, until the step has no items. It gives the groups that have ended."""
+        ended, returned = step.release(margin_s)
+        groups = []
+        for item in ended:
+            item.state = "settled"
+            item.group.unsettled -= 1
+            if not item.group.unsettled:
+                groups.append(item.group)
+        for item in returned:
+            item.state = "waiting"
+        for item in ended + returned:
+            if item.group.shared and (lane := self._lanes.get(item.channel)):
+                lane.depth = lane.depth + 1 if item.state == "settled" else 2
+        self._advance(ended + returned)
+        self._batches_work |= step.batches == "work"
+        if step.batches == "are blocked":
+            self._no_batches_until = monotonic() + NO_BATCHES_S
+        if line := self._line_of.get(step):
+            self._changed[line] = None
+            if line.holder is step and (step.attempts or not step.items):
+                line.holder, line.held_until = None, 0
+            if not step.items:
+                line.running -= 1
+                del self._line_of[step]
+        return groups
+
+    def doubt_batches(self, step: Step) -> None:
+        """A proxy may give 502 or nothing for a path that it does not pass. Call this after all peers have failed."""
+        if step.batches == "fail" and not self._batches_work:
+            step.batches = "are blocked"
+            step.split()
