@@ -1,6 +1,6 @@
 import type { Centrifuge, ClientInfo, StreamPosition } from 'centrifuge';
 import type { ReactElement, ReactNode } from 'react';
-import type { Message } from '../index.js';
+import type { Message } from '../index.cjs';
 
 /** Gives the hooks below it a client. If that is disconnected, it is connected for as long as it is provided. */
 export function DunlinProvider(props: {
