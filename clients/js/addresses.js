@@ -70,7 +70,7 @@ export class Route {
   /** @type {Map<symbol, unknown>} */
   #agents = new Map();
 
-  /** @param {{ url: URL } & Partial<Address>} server */
+  /** @param {{ url: { hostname: string } } & Partial<Address>} server */
   constructor({ url, address, family }) {
     this.#server = { name: url.hostname, address, family };
   }

@@ -11,6 +11,7 @@ import { WayHome } from './home.js';
 import { Servers } from './servers.js';
 import { Watchdog, loneRule, wantedPing } from './silence.js';
 import { hasWildcard, isInTree, messageOf } from './trees.js';
+import { routeUrl } from './urls.js';
 
 const ANSWER_MS_MAX = 16_000;
 const USUAL_PING_MS = 16_000; // 15 s, which a server sets in whole seconds
@@ -25,12 +26,7 @@ export function waitMs(servers) {
 }
 
 function address({ url }, path, query = {}) {
-  const to = new URL(url);
-  to.protocol = to.protocol.replace('ws', 'http');
-  const prefix = to.pathname.replace(/\/connection\/websocket$|\/$/, '');
-  to.pathname = prefix + path;
-  for (const [name, value] of Object.entries(query)) if (value) to.searchParams.set(name, value);
-  return to.href;
+  return routeUrl(url.href, path, Object.fromEntries(Object.entries(query).filter(([, value]) => value)));
 }
 
 /** Any response shows that the server lives, so the page need not be allowed to read it. */

@@ -4,7 +4,11 @@
 //     Only a client that keeps its positions (resume.js) also looks into messages.
 // The field numbers are those of transport/codec/centrifuge/client.proto.
 
-const text = (bytes) => new TextDecoder().decode(bytes);
+// React Native and jsdom have no TextDecoder.
+const text = (bytes = new Uint8Array()) =>
+  globalThis.TextDecoder
+    ? new TextDecoder().decode(bytes)
+    : decodeURIComponent(Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join(''));
 
 class Reader {
   constructor(bytes = []) {

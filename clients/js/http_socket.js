@@ -4,11 +4,13 @@
 // (3) Commands keep their order, because a post begins only when the session has confirmed the one before.
 import { Frames, emulationRequest } from './frames.js';
 import { sessionOf } from './gaps.js';
+import { routeUrl } from './urls.js';
 
 const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
 const BROKEN = 1006;
 const TOO_BIG = 1009;
 const PONG_BYTES = 3; // Any other command is longer. It does no harm if a pong is overtaken.
+const WITHOUT_STREAM_PARAMETERS = { last_event_id: undefined, ping_interval: undefined, direct_pings: undefined, light_pings: undefined };
 
 /**
  * @typedef {object} Means
@@ -38,7 +40,7 @@ export class HttpSocket {
     this.#url = url;
     this.#means = means;
     // A peer rejects an empty post with 400 if it serves, and with 503 if not. Unlike /readyz, proxies route this path.
-    this.#post(this.#address('/emulation'), undefined, async (response) => {
+    this.#post(this.#emulationUrl(), undefined, async (response) => {
       await response.arrayBuffer();
       if (response.status !== 400 || this.readyState === CLOSED) return this.#end(BROKEN);
       this.readyState = OPEN;
@@ -63,23 +65,19 @@ export class HttpSocket {
     for (const request of this.#requests) request.abort();
   }
 
-  /** @param {string} path */
-  #address(path) {
-    const to = new URL(this.#url.replace(/^ws/, 'http'));
-    to.pathname = to.pathname.replace(/\/connection\/websocket$|\/$/, '') + path;
-    if (path === '/emulation')
-      for (const name of ['last_event_id', 'ping_interval', 'direct_pings', 'light_pings']) to.searchParams.delete(name);
-    return to;
+  /** @param {string} [confirm] */
+  #emulationUrl(confirm) {
+    return routeUrl(this.#url, '/emulation', { ...WITHOUT_STREAM_PARAMETERS, confirm });
   }
 
-  /** @param {URL} to @param {BodyInit | undefined} body @param {(response: Response) => Promise<void>} read */
+  /** @param {string} to @param {BodyInit | undefined} body @param {(response: Response) => Promise<void>} read */
   async #post(to, body, read) {
     const request = new AbortController();
     const type = this.#means.binary ? 'application/octet-stream' : 'application/json';
     const init = { method: 'POST', body, headers: body ? { 'Content-Type': type } : undefined, signal: request.signal };
     this.#requests.add(request);
     try {
-      await read(await this.#means.fetch(to.href, init));
+      await read(await this.#means.fetch(to, init));
     } catch {
       this.#end(BROKEN);
     }
@@ -90,12 +88,11 @@ export class HttpSocket {
   #openStream(connect) {
     this.#streaming = true;
     if (this.#means.listen === undefined) {
-      this.#post(this.#address('/connection/http_stream'), connect, (response) => this.#readStream(response));
+      this.#post(routeUrl(this.#url, '/connection/http_stream', {}), connect, (response) => this.#readStream(response));
       return;
     }
-    const to = this.#address('/connection/sse');
-    to.search += `${to.search && '&'}cf_connect=${encodeURIComponent(new TextDecoder().decode(connect).trimEnd())}`;
-    this.#source = this.#means.listen(to.href);
+    const to = routeUrl(this.#url, '/connection/sse', { cf_connect: new TextDecoder().decode(connect).trimEnd() });
+    this.#source = this.#means.listen(to);
     this.#source.onmessage = ({ data }) => this.#deliver(data);
     this.#source.onerror = () => this.#end(BROKEN);
   }
@@ -128,8 +125,7 @@ export class HttpSocket {
     this.#posting = true;
     const commands = this.#commands.splice(0);
     const body = emulationRequest(this.#session, commands, this.#means.binary);
-    const to = this.#address('/emulation');
-    if (commands.some(({ length }) => length > PONG_BYTES)) to.searchParams.set('confirm', '1');
+    const to = this.#emulationUrl(commands.some(({ length }) => length > PONG_BYTES) ? '1' : undefined);
     this.#post(to, body, async ({ ok, status }) => {
       if (!ok) return this.#end(status === 413 ? TOO_BIG : BROKEN);
       this.#posting = false;

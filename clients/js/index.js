@@ -35,6 +35,15 @@ function askForRecovery(client, byDefault, reliedOn) {
   };
 }
 
+/** As in the SDK, only a connect needs a transport. So a server can render a page that creates a client. */
+function checkAtConnect(client, transports) {
+  const connect = client.connect.bind(client);
+  client.connect = () => {
+    transports.check();
+    connect();
+  };
+}
+
 /** A `Centrifuge` client that goes to another server of @list when it loses one. */
 export function createClient(Centrifuge, list, given = {}) {
   const [servers, allOptions] = fromEndpoints(list, given);
@@ -57,6 +66,7 @@ export function createClient(Centrifuge, list, given = {}) {
     maxServerPingDelay: pingDelayMs ?? SLOW_SILENCE_MS, // the class judges silence
     websocket,
   });
+  if (!transports.usable) checkAtConnect(client, transports);
   askForRecovery(client, recoverable, Boolean(onGap || positions));
   // The SDK takes every connection for a WebSocket. This listener comes before the application's.
   client.on('connected', (context) => Object.assign(context, { transport: transports.current }));

@@ -9,7 +9,7 @@ const FIRST_WAIT_MS = 1500; // then the client connects by name: behind a proxy,
 const LATER_WAIT_MS = 100;
 const ADDRESSES_MAX = 256;
 
-/** @typedef {{ url: URL, weight: number, address?: string, family?: number, name?: Name }} Server */
+/** @typedef {{ url: { hostname: string }, weight: number, address?: string, family?: number, name?: Name }} Server */
 
 export class Name {
   #entry;

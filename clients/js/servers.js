@@ -8,6 +8,7 @@
 //     that was lost is not: it may be restarting, and without its old clients it would stay empty.
 // (4) In Node, each address of a name is a server of its own (names.js).
 import { Name } from './names.js';
+import { parseUrl } from './urls.js';
 
 const ANSWER_MS = 2000;
 const STEADY_MS = 5000; // who serves for less may be cutting off every client at once
@@ -19,14 +20,8 @@ const LIST_RETRY_MS = 2000; // when there is none yet
 /** One entry of a list: `'wss://HOST[:PORT][/PATH]'` or `{ url, weight }`. */
 function parse(entry) {
   const { url: text, weight = 1 } = typeof entry === 'string' ? { url: entry } : (entry ?? {});
-  let url;
-  try {
-    url = new URL(text);
-  } catch {
-    // told below
-  }
-  if (!/^(ws|http)s?:$/.test(url?.protocol) || url.hash !== '')
-    throw new TypeError(`server ${JSON.stringify(text)}: write it as wss://HOST or wss://HOST:PORT`);
+  const url = parseUrl(text);
+  if (url === undefined) throw new TypeError(`server ${JSON.stringify(text)}: write it as wss://HOST or wss://HOST:PORT`);
   if (!Number.isFinite(weight) || weight < 0)
     throw new TypeError(`server ${text}: the weight must be a number, 0 or greater`);
   return { url, weight, failures: 0, deadUntil: 0, tried: false };

@@ -38,7 +38,7 @@ const LONE_REPLIES = 2;
 export const SLOW_SILENCE_MS = 120_000;
 
 /**
- * @typedef {{ url: URL }} Server
+ * @typedef {{ url: { hostname: string } }} Server
  * @typedef {object} Servers
  * @property {number} count
  * @property {() => number} now

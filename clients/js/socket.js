@@ -10,6 +10,7 @@
 import { Route } from './addresses.js';
 import { Gaps, pingOf } from './gaps.js';
 import { Watchdog } from './silence.js';
+import { changeUrl } from './urls.js';
 
 const PATH = '/connection/websocket';
 const SPREAD_MS = 800; // from the second failure on: all are elsewhere within a second, with what the SDK waits
@@ -25,12 +26,8 @@ const isPong = (data) => data === '{}' || data.byteLength === 1;
 const isLightPing = (data) => data === '{ }' || (data?.byteLength === 3 && new Uint8Array(data).join() === '2,8,0');
 
 function address({ url }, resumeToken, pings = {}) {
-  const to = new URL(url);
-  to.protocol = to.protocol.replace('http', 'ws');
-  if (to.pathname === '/') to.pathname = PATH;
-  if (resumeToken) to.searchParams.set('last_event_id', resumeToken);
-  for (const [name, value] of Object.entries(pings)) to.searchParams.set(name, value);
-  return to.href;
+  const query = { ...(resumeToken && { last_event_id: resumeToken }), ...pings };
+  return changeUrl(url.href, 'ws', (path) => (path === '/' ? PATH : path), query);
 }
 
 /** Tells @done whether the socket that @make returns opens; it is closed then. Returns what cancels that. */

@@ -116,23 +116,39 @@ export class Transports {
   /** @type {string | undefined} The transport that worked last. */
   current;
   /** @type {Record<string, any>} The class or function that each transport needs. */
-  #means;
+  #means = {};
   /** @type {string[]} */
-  #names;
+  #names = [];
+  #wanted;
   /** @type {Map<string, number>} */
   #demotedUntil = new Map();
 
   /** @param {Record<string, any>} options The options of createClient(). */
-  constructor({ transports = ['websocket'], websocket, fetch = globalThis.fetch, eventsource, emulationEndpoint }) {
+  constructor({ transports = ['websocket'], websocket, fetch, eventsource, emulationEndpoint }) {
     if (!Array.isArray(transports) || transports.length === 0 || !transports.every((name) => NAMES.includes(name)))
       throw new TypeError(`transports ${JSON.stringify(transports)}: write a list of some of ${NAMES.join(', ')}`);
     if (emulationEndpoint !== undefined && transports.some((name) => name !== 'websocket'))
       throw new TypeError('emulationEndpoint: leave it out, because commands go to /emulation at the chosen server');
+    this.#wanted = { transports, websocket, fetch, eventsource };
+    this.#findMeans();
+  }
+
+  #findMeans() {
+    const { transports, websocket, fetch = globalThis.fetch, eventsource } = this.#wanted;
     const sse = fetch && (eventsource ?? globalThis.EventSource);
     this.#means = { websocket: websocket ?? globalThis.WebSocket, http_stream: fetch, sse };
     this.#names = [...new Set(transports)].filter((name) => typeof this.#means[name] === 'function');
-    if (this.#names.length > 0) return;
-    const missing = transports[0] === 'websocket' ? 'WebSocket' : fetch ? 'EventSource' : 'fetch';
+  }
+
+  get usable() {
+    return this.#names.length > 0;
+  }
+
+  /** Throws if no transport can work here. It looks again, because a polyfill may have been installed since. */
+  check() {
+    this.#findMeans();
+    if (this.usable) return;
+    const missing = this.#wanted.transports[0] === 'websocket' ? 'WebSocket' : this.#means.http_stream ? 'EventSource' : 'fetch';
     throw new TypeError(
       `there is no ${missing} here; pass one, as in createClient(Centrifuge, servers, { ${missing.toLowerCase()} })`,
     );

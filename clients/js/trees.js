@@ -15,7 +15,7 @@ export const hasWildcard = (name) => /^(\/|[^/$][^:]*:)(.*\/)?[+#](\/|$)/s.test(
  * With Protocol Buffers, the SDK hands over the bytes of the JSON.
  * @param {unknown} data
  */
-const isNull = (data) => data === null || (data instanceof Uint8Array && new TextDecoder().decode(data) === 'null');
+const isNull = (data) => data === null || (data instanceof Uint8Array && data.length === 4 && String.fromCharCode(...data) === 'null');
 
 /**
  * The message in the SDK's event `publication`, whose `channel` is the name of the subscription.

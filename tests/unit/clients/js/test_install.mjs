@@ -1,7 +1,7 @@
 // dunlin-client installed into an application outside the checkout, in both ways that its README gives.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -25,6 +25,18 @@ const client = createClient(Centrifuge, ['ws://127.0.0.1:1'], { websocket: class
 console.log(client instanceof Centrifuge, typeof events);
 `;
 
+const REQUIRING_PROGRAM = `
+const names = [require('dunlin-client').createClient, require('dunlin-client/react').useValues, require('dunlin-client/server').createApi];
+console.log(names.map((value) => typeof value).join());
+`;
+const REQUIRING_TYPES = `
+export { createClient } from 'dunlin-client';
+export { useValues } from 'dunlin-client/react';
+export { createApi } from 'dunlin-client/server';
+`;
+// Newer versions of Node can require an ES module, unlike Node 18 and Jest.
+const AS_NODE_18 = process.features.require_module ? ['--no-experimental-require-module'] : [];
+
 /** Makes an empty application. */
 function application(name) {
   const app = join(scratch, name);
@@ -33,7 +45,7 @@ function application(name) {
   return app;
 }
 
-/** Installs the package, then imports it and checks its types. Returns the folder of the package. */
+/** Installs the package, then imports and requires it, and checks its types. Returns the folder of the package. */
 function installAndUse(app, ...spec) {
   run(app, 'npm', 'install', '--offline', '--no-audit', '--no-fund', ...spec);
   const packages = readdirSync(join(app, 'node_modules')).filter((name) => !name.startsWith('.'));
@@ -43,11 +55,17 @@ function installAndUse(app, ...spec) {
   cpSync(join(tools, 'centrifuge'), join(app, 'node_modules/centrifuge'), { recursive: true });
   writeFileSync(join(app, 'main.js'), PROGRAM);
   assert.equal(run(app, process.execPath, 'main.js'), 'true function\n');
+  for (const name of ['react', '@types']) symlinkSync(join(tools, name), join(app, 'node_modules', name));
+  writeFileSync(join(app, 'main.cjs'), REQUIRING_PROGRAM);
+  for (const flags of [[], AS_NODE_18]) assert.equal(run(app, process.execPath, ...flags, 'main.cjs'), 'function,function,function\n');
 
   cpSync(new URL('types.ts', import.meta.url), join(app, 'types.ts'));
   cpSync(new URL('server_types.ts', import.meta.url), join(app, 'server_types.ts'));
-  const options = ['--strict', '--noEmit', '--skipLibCheck', '--target', 'es2022', '--lib', 'es2022', '--module', 'nodenext'];
-  run(app, process.execPath, join(tools, 'typescript/bin/tsc'), ...options, 'server_types.ts', 'types.ts');
+  const options = ['--strict', '--noEmit', '--skipLibCheck', '--target', 'es2022', '--lib', 'es2022', '--types', 'react'];
+  const compile = (...args) => run(app, process.execPath, join(tools, 'typescript/bin/tsc'), ...options, ...args);
+  writeFileSync(join(app, 'required.cts'), REQUIRING_TYPES);
+  compile('--module', 'node16', 'server_types.ts', 'types.ts', 'required.cts');
+  compile('--module', 'commonjs', '--moduleResolution', 'node10', 'required.cts');
   return join(app, 'node_modules/dunlin-client');
 }
 

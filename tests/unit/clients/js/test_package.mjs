@@ -16,6 +16,7 @@ test('the package has its modules, types, page and licence, and nothing else', (
     for (const [, other] of readFileSync(new URL(name, folder), 'utf8').matchAll(/ from '(.*?)';/g))
       modules.add(other.replace('./', ''));
   const wanted = ['LICENSE', 'README.md', 'index.d.ts', 'node.js', 'package.json', ...modules];
+  wanted.push('commonjs.cjs', 'index.cjs', 'index.d.cts', 'node.cjs');
   wanted.push(...readdirSync(new URL('server', folder)).map((name) => `server/${name}`));
   wanted.push(...readdirSync(new URL('react', folder)).map((name) => `react/${name}`));
   assert.deepEqual(files.map(({ path }) => path).sort(), wanted.sort());

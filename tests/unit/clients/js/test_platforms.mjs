@@ -1,0 +1,110 @@
+// What differs outside browsers and ES modules: CommonJS, a server that only renders, and React Native's globals.
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { pingOf } from '../../../../clients/js/gaps.js';
+import { createClient, events, messageOf } from '../../../../clients/js/index.js';
+import { Wire, pass } from './fake.mjs';
+
+const require = createRequire(new URL('../../../e2e/', import.meta.url));
+const folder = fileURLToPath(new URL('../../../../clients/js/', import.meta.url));
+const { Centrifuge } = require('centrifuge');
+const load = (file) => require(join(folder, 'commonjs.cjs'))({ filename: join(folder, 'index.cjs'), require }, file);
+
+function setGlobal(t, name, value) {
+  const before = Object.getOwnPropertyDescriptor(globalThis, name) ?? { value: undefined };
+  Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
+  t.after(() => Object.defineProperty(globalThis, name, before));
+}
+
+test('CommonJS gets the same exports from every module', async () => {
+  const types = (exported) => Object.entries(exported).map(([name, value]) => `${name}: ${typeof value}`).sort();
+  for (const dir of ['.', 'react', 'server'])
+    for (const name of readdirSync(join(folder, dir)).filter((name) => name.endsWith('.js'))) {
+      const file = join(folder, dir, name);
+      const loaded = types(load(file));
+      // An import finds no React in the checkout, so test_install.mjs has that entry point.
+      if (`${dir}/${name}` !== 'react/index.js') assert.deepEqual(loaded, types(await import(file)), file);
+    }
+  assert.notEqual(load('node.js').createClient, load('index.js').createClient);
+  assert.equal(load('server/index.js').ApiError, load('server/error.js').ApiError);
+  assert.match(await load('server/index.js').signToken('a secret', { sub: 'ann' }), /^ey.*\..*\./);
+});
+
+test('CommonJS keeps names and line numbers, and refuses what it cannot load', (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'dunlin-commonjs-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const files = {
+    'a.js': 'const one = 1;\nexport {\n  one as first,\n};\nexport function fail() { throw new Error(); }',
+    'b.js': "import {\n  first as n,\n} from './a.js';\nexport { fail as stop } from './a.js';\nexport const two = n + 1;",
+    'cycle.js': "import { x } from './cycle.js';",
+    'default.js': 'export default 1;',
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
+  const { two, stop } = load(join(dir, 'b.js'));
+  assert.equal(two, 2);
+  assert.throws(stop, ({ stack }) => stack.includes('a.js:5:'));
+  assert.throws(() => load(join(dir, 'cycle.js')), /cycle of imports/);
+  assert.throws(() => load(join(dir, 'default.js')), SyntaxError);
+});
+
+test('only a connect needs a WebSocket class', async (t) => {
+  setGlobal(t, 'WebSocket', undefined);
+  const client = createClient(Centrifuge, 'ws://a');
+  assert.throws(() => client.connect(), /there is no WebSocket here; pass one/);
+  assert.equal(client.state, 'disconnected');
+  globalThis.WebSocket = Wire;
+  client.connect();
+  await pass(0);
+  assert.equal(Wire.all.at(-1).url.href, 'ws://a/connection/websocket');
+  client.disconnect();
+});
+
+/** The class of React Native 0.76 throws in its getters too. */
+class NativeUrl {
+  constructor(text) {
+    this.href = text.endsWith('/') ? text : `${text}/`;
+  }
+}
+
+for (const Url of [URL, NativeUrl])
+  test(`servers have the same addresses with the class ${Url.name}`, async (t) => {
+    setGlobal(t, 'URL', Url);
+    let dialled;
+    class Recorder extends EventTarget {
+      constructor(url) {
+        super();
+        dialled = url;
+      }
+      send() {}
+      close() {}
+    }
+    for (const [server, socket, stream] of [
+      ['HTTPS://a.test:8443', 'wss://a.test:8443/connection/websocket', 'https://a.test:8443/events/c?token=x%26y'],
+      ['ws://[::1]:81/', 'ws://[::1]:81/connection/websocket', 'http://[::1]:81/events/c?token=x%26y'],
+      ['ws://u:p@a/b/connection/websocket?token=1&k=v', 'ws://u:p@a/b/connection/websocket?token=1&k=v', 'http://u:p@a/b/events/c?k=v&token=x%26y'],
+    ]) {
+      const client = createClient(Centrifuge, server, { websocket: Recorder });
+      client.connect();
+      await pass(0);
+      assert.equal(dialled, socket);
+      client.disconnect();
+      const source = events(server, 'c', {}, { eventsource: Recorder, token: 'x&y' });
+      await pass(0);
+      assert.equal(dialled, stream);
+      source.close();
+    }
+    for (const wrong of ['a:8000', 'ftp://a', 'ws://', 'ws://a b', 'ws://a:port', 'ws://a/#b', undefined])
+      assert.throws(() => createClient(Centrifuge, [wrong]), /write it as wss:/);
+  });
+
+test('Protocol Buffers need no TextDecoder', (t) => {
+  setGlobal(t, 'TextDecoder', undefined);
+  // The reply to a connect has a ping of 25 s, and a subscription to the channel "é".
+  assert.equal(pingOf(Uint8Array.of(10, 42, 8, 50, 4, 10, 2, 0xc3, 0xa9, 56, 25)), 25);
+  assert.equal(messageOf({ channel: 'a', data: Uint8Array.of(110, 117, 108, 108), tags: { deleted: 'true' } }).deleted, true);
+});
