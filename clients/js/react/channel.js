@@ -3,6 +3,7 @@
 //     or a component that replaces another, costs no command and loses no message.
 // (2) A subscription of the program or the server is followed, and never changed.
 // (3) Our own begins only once the client is connected, when those of the server are known.
+// (4) One that was refused or ended gets another try for each reader that mounts, or brings a new token, after that.
 import { messageOf } from '../index.js';
 import { NO_PRESENCE, Presence } from './presence.js';
 import { NO_VALUES, Values } from './values.js';
@@ -23,6 +24,7 @@ import { NO_VALUES, Values } from './values.js';
 export const EVENTS = /** @type {const} */ (['subscribing', 'subscribed', 'unsubscribed', 'publication', 'join', 'leave']);
 const ALREADY_SUBSCRIBED = 105;
 const SERVER_UNSUBSCRIBE = { code: 2000, reason: 'server unsubscribe' };
+const RETRY_PAUSE_MS = 1000; // a page may mount a hook whenever the state changes, which must not flood the peer
 const FRAME_MS = 16;
 const ENTRIES_PER_MS = 250; // a view is a copy, so larger ones are made less often
 const UNREAD_VALUES_MAX = 100_000; // kept for a useValues that may never mount
@@ -71,6 +73,11 @@ export class Channel {
   /** @type {Set<Reader>} The readers at the last #settle(). */
   #settled = new Set();
   #settling = false;
+  /** @type {Reader | undefined} The reader that is owed another try. */
+  #applicant;
+  /** @type {Reader | undefined} The reader of the last such try. Its options come first, since the others' have failed. */
+  #preferred;
+  #retryPaused = false;
   /** @type {{ sub: Subscription, own?: SubscriptionOptions, unlisten: () => void } | undefined} */
   #source;
   #byServer = false;
@@ -101,11 +108,22 @@ export class Channel {
    */
   add(reader) {
     this.#readers.add(reader);
+    this.retryFor(reader);
+    if (reader.kind === 'presence') this.#presence?.forgetRefusal();
     this.settleSoon();
     return () => {
       this.#readers.delete(reader);
+      if (this.#preferred === reader) this.#preferred = undefined;
       this.settleSoon();
     };
+  }
+
+  /**
+   * An attempt that is under way does not count, because it may have fetched its token before an invitation.
+   * @param {Reader} reader
+   */
+  retryFor(reader) {
+    if (this.#status.state !== 'subscribed') this.#applicant = reader;
   }
 
   // ---- What the hooks return ----
@@ -165,6 +183,7 @@ export class Channel {
 
   #settle() {
     const { client, channels } = this.#connection;
+    this.#retryIfOwed();
     if (this.#source?.own && this.#mustEnd(this.#source.sub, this.#source.own)) this.#dropSource();
     this.followProgram();
     const isOpen = () => this.#byServer || this.#source !== undefined;
@@ -182,6 +201,20 @@ export class Channel {
     if (!isOpen() && this.#readers.size === 0) channels.delete(this.#name);
   }
 
+  #retryIfOwed() {
+    const reader = this.#applicant;
+    const isOurs = !this.#byServer && (!this.#source || this.#source.own);
+    if (!reader || !this.#readers.has(reader) || !isOurs || this.#status.state !== 'unsubscribed') return;
+    this.#preferred = reader;
+    if (this.#retryPaused) return;
+    this.#dropSource();
+    this.#retryPaused = true;
+    setTimeout(() => {
+      this.#retryPaused = false;
+      if (this.#readers.size > 0) this.settleSoon();
+    }, RETRY_PAUSE_MS);
+  }
+
   /** @param {Kind} kind */
   #isRead(kind) {
     return [...this.#readers].some((reader) => reader.kind === kind);
@@ -189,7 +222,9 @@ export class Channel {
 
   /** @type {<K extends keyof SubscriptionOptions>(key: K) => SubscriptionOptions[K]} */
   #option(key) {
-    return [...this.#readers].find(({ options }) => options[key] !== undefined)?.options[key];
+    // The SDK would send another reader's refused token instead of fetching a new one.
+    if (key === 'token' && this.#preferred?.options.getToken) return this.#preferred.options[key];
+    return [this.#preferred, ...this.#readers].find((reader) => reader?.options[key] !== undefined)?.options[key];
   }
 
   /** @type {(sub: Subscription, used: SubscriptionOptions) => boolean} */
@@ -198,12 +233,13 @@ export class Channel {
     if (this.#byServer) return sub.state === 'unsubscribed';
     if (this.#readers.size === 0) return true;
     if (sub.state !== 'unsubscribed') return this.#values.missed && this.#isRead('values');
-    // A refused subscription gets another try with a new token.
+    // Another token is tried without a pause.
     const token = this.#option('token');
     return Boolean((token && token !== used.token) || (this.#option('getToken') && !used.getToken));
   }
 
   #subscribe() {
+    this.#applicant = undefined;
     let getToken = this.#option('getToken');
     /** @type {SubscriptionOptions} */
     const own = { token: this.#option('token'), data: this.#option('data'), joinLeave: this.#option('joinLeave') ?? true };
@@ -316,6 +352,12 @@ export class Channel {
     this.#status = { state, error };
     this.#presence?.stop();
     this.#values.stopWaiting();
+    if (state === 'subscribed') this.#applicant = undefined;
+    if (state === 'unsubscribed') {
+      // The next try must not show again what the user has lost access to.
+      this.#presence = undefined;
+      this.#values.hide();
+    }
     this.settleSoon();
   }
 

@@ -45,6 +45,7 @@ function createStore(kind, client, name) {
     },
     /** @param {SubscriptionOptions} options */
     commit(options) {
+      if (options.token && options.token !== reader.options.token) channel()?.retryFor(reader);
       Object.assign(reader, { options, muted: false });
       channel()?.settleSoon();
       // React unsubscribes some time after the commit. No message of the old channel may arrive in between.

@@ -19,6 +19,9 @@ const PERMANENT = [102, 103, 107, 108];
 /** @type {(a: string, b: string) => number} */
 const compare = (a, b) => Number(a > b) - Number(a < b);
 
+/** @type {(a: ClientInfo, b?: ClientInfo) => boolean} */
+const sameInfo = (a, b) => JSON.stringify([a.connInfo, a.chanInfo]) === JSON.stringify([b?.connInfo, b?.chanInfo]);
+
 export class Presence {
   /** @type {{ code: number, message: string } | undefined} Why the last query has failed. */
   failure;
@@ -29,7 +32,7 @@ export class Presence {
   /** @type {Set<string>} The clients that the last result lacked. */
   #missing = new Set();
   #ready = false;
-  /** @type {{ results: number, pauseMs: number, askedAt?: number, timer?: ReturnType<typeof setTimeout> } | undefined} */
+  /** @type {{ results: number, pauseMs: number, askedAt?: number, refused?: boolean, timer?: ReturnType<typeof setTimeout> } | undefined} */
   #run;
   #query;
   #changed;
@@ -54,6 +57,11 @@ export class Presence {
     // After a failover, many clients come here at once.
     const timer = setTimeout(() => this.#ask(), Math.random() * this.#clients.size * SPREAD_MS_PER_CLIENT);
     this.#run = { results: 0, pauseMs: PAUSE_MS_MIN, timer };
+  }
+
+  /** Lets start() query again after a refusal, because the client's rights may have changed. */
+  forgetRefusal() {
+    if (this.#run?.refused) this.stop();
   }
 
   stop() {
@@ -102,7 +110,8 @@ export class Presence {
       if (this.#merge(clients) || run.results === 1) run.pauseMs = PAUSE_MS_MIN;
     }
     run.askedAt = undefined;
-    if (PERMANENT.includes(failure?.code)) return;
+    run.refused = PERMANENT.includes(failure?.code);
+    if (run.refused) return;
     // The first result may lack who came just before us, so the second query comes soon in a large channel too.
     const { size } = this.#clients;
     const floorMs = run.results < 2 ? size * SPREAD_MS_PER_CLIENT : size ** 2 / LISTED_PER_MS;
@@ -111,19 +120,21 @@ export class Presence {
   }
 
   /**
-   * Returns whether the result differs from our list.
+   * Returns whether the result has other clients than our list. A new `info` is no reason to query sooner.
    * @param {Record<string, ClientInfo>} listed
    */
   #merge(listed) {
     this.#forgetOldEvents();
-    const added = Object.values(listed).filter(({ client }) => !this.#clients.has(client) && !this.#recent.has(client));
+    const current = Object.values(listed).filter(({ client }) => !this.#recent.has(client));
+    const added = current.filter(({ client }) => !this.#clients.has(client));
+    const updated = current.filter((info) => this.#clients.has(info.client) && !sameInfo(info, this.#clients.get(info.client)));
     const missing = [...this.#clients.keys()].filter((id) => !listed[id] && !this.#recent.has(id));
     const gone = missing.filter((id) => this.#missing.has(id));
-    for (const info of added) this.#add(info);
+    for (const info of [...added, ...updated]) this.#add(info);
     for (const id of gone) this.#clients.delete(id);
     this.#missing = new Set(missing);
     this.#ready = true;
-    if (added.length + gone.length > 0) this.#changed();
+    if (added.length + updated.length + gone.length > 0) this.#changed();
     return added.length + missing.length > 0;
   }
 }

@@ -53,6 +53,11 @@ export class Values {
     this.#changed(0);
   }
 
+  /** Drops the map that is shown while the values are incomplete. */
+  hide() {
+    this.#shown = NO_VALUES.values;
+  }
+
   miss() {
     this.reset();
     this.#phase = 'missed';

@@ -125,6 +125,35 @@ story('tokens open a channel, and errors are shown', async () => {
   await page.close();
 });
 
+story('a refused channel gets another try from a hook that mounts or has a new token', async () => {
+  const page = await open();
+  const on = (channel, options = {}) => ['usePresence', channel, options];
+  const refused = { badge: on('private:c'), first: on('private:d'), second: on('private:d') };
+  const entered = { state: 'subscribed', users: ['ann'], error: null };
+  await page.show(refused);
+  for (const id in refused) await page.has(id, { state: 'unsubscribed', code: 103 });
+  await page.show({ ...refused, early: on('private:c') });
+  await page.holds("count('subscribe') === 3");
+  await page.has('early', { state: 'unsubscribed', code: 103 });
+  const invited = {
+    ...refused,
+    room: on('private:c', { fetched: tokenOf('ann', { channel: 'private:c' }) }),
+    second: on('private:d', { token: tokenOf('ann', { channel: 'private:d' }) }),
+  };
+  await page.show(invited);
+  for (const id in invited) await page.has(id, entered);
+
+  // The options of the new hook count, although an older hook has a token too.
+  await call(n1, 'unsubscribe', { user: 'ann', channel: 'private:d' });
+  await page.has('first', { state: 'unsubscribed', code: 2000 });
+  const subscribes = await page.call('count', 'subscribe');
+  const fresh = tokenOf('ann', { channel: 'private:d', info: 'again' });
+  await page.show({ ...invited, third: on('private:d', { fetched: fresh }) });
+  await page.has('first', entered);
+  assert.deepEqual(await page.value(`sent.filter(({ subscribe }) => subscribe).slice(${subscribes}).map(({ subscribe }) => subscribe.token)`), [fresh]);
+  await page.close();
+});
+
 for (const early of [false, true])
   story(`subscriptions of the server and the program, connected by the ${early ? 'program' : 'provider'}`, async () => {
     for (const channel of ['@iot:server/1', '@iot:program/1', 'price:server']) await publish(channel, 1);

@@ -8,18 +8,18 @@ const info = (user) => ({ client: user, user });
 
 function start(t) {
   let timer, query;
-  const it = { now: 0, due: () => timer?.at };
+  const it = { now: 0, changes: 0, due: () => timer?.at };
   t.mock.method(performance, 'now', () => it.now);
   t.mock.method(globalThis, 'setTimeout', (run, ms) => void (timer = { run, at: it.now + ms }));
-  it.presence = new Presence(() => new Promise((resolve, reject) => (query = { resolve, reject })), () => {});
-  /** Runs the next query, which gets @result, a list of users or an error. Returns the users that are shown then. */
+  it.presence = new Presence(() => new Promise((resolve, reject) => (query = { resolve, reject })), () => it.changes++);
+  /** Runs the next query, which gets @result, a list of users or entries, or an error. Returns the users that are shown then. */
   it.reply = async (result, meanwhile = () => {}) => {
     const { run, at } = timer;
     [timer, it.now] = [undefined, at];
     run();
     meanwhile();
     if (result.code) query.reject(result);
-    else query.resolve({ clients: Object.fromEntries(result.map((user) => [user, info(user)])) });
+    else query.resolve({ clients: Object.fromEntries(result.map((user) => (user.client ? [user.client, user] : [user, info(user)]))) });
     await setImmediate();
     return it.presence.view().users.map(({ user }) => user).join();
   };
@@ -71,4 +71,28 @@ test('a temporary error is shown and retried, and a permanent one is only shown'
 test('a result that comes after the subscription has ended is dropped', async (t) => {
   const { presence, reply, due } = start(t);
   assert.deepEqual([await reply(['a'], () => presence.stop()), due()], ['', undefined]);
+});
+
+test('a result updates the info of a known client, unless that has just joined', async (t) => {
+  const it = start(t);
+  const shown = () => it.presence.view().clients.map(({ connInfo, chanInfo }) => [connInfo, chanInfo]);
+  await it.reply([{ ...info('a'), connInfo: { mood: 'free' } }]);
+  const busy = { ...info('a'), connInfo: { mood: 'busy' } };
+  for (const [entry, changes] of [[busy, 3], [busy, 3], [{ ...busy, chanInfo: 'host' }, 4]]) {
+    await it.reply([entry]);
+    assert.deepEqual([shown(), it.changes], [[[entry.connInfo, entry.chanInfo]], changes]);
+  }
+  await it.reply([busy], () => it.presence.note({ ...info('a'), connInfo: 'newer' }, true));
+  assert.deepEqual(shown(), [['newer', undefined]]);
+});
+
+test('a refused query is repeated only on request', async (t) => {
+  const it = start(t);
+  await it.reply({ code: 103 });
+  it.presence.start();
+  assert.equal(it.due(), undefined);
+  it.presence.forgetRefusal();
+  it.presence.start();
+  assert.equal(await it.reply(['a']), 'a');
+  assert.equal(it.presence.failure, undefined);
 });
