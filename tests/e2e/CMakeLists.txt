@@ -37,7 +37,7 @@ list(APPEND also_at_edge mqtt_clients mqtt_connections mqtt_logins mqtt_malforme
 set(not_at_edge app_publishers
                 backend_servers certificates example_pages examples key_sets ktls providers standards
                 tutorial)
-list(APPEND not_at_edge backend_calls backend_failover example_mqtt)
+list(APPEND not_at_edge backend_calls backend_failover backend_order example_chat example_mqtt)
 # These bring other clients to what protocol, transports and http_api do at an edge in the gate.
 set(long_at_edge app_recipes browser client_fallback client_name comeback openapi sdks)
 list(APPEND long_at_edge mqtt_clients mqtt_malformed mqtt_transports)
@@ -164,6 +164,7 @@ dun_e2e_test(corners 200 FULL asan)
 dun_e2e_test(http_api 300 GATE asan FULL tsan)
 dun_e2e_test(presence 200 LOAD 2 GATE tsan FULL asan)
 dun_e2e_test(orders 200 GATE tsan FULL asan)
+dun_e2e_test(repeated_orders 200)
 dun_e2e_test(census 300 FULL asan tsan)
 dun_e2e_test(server_api 300 FULL asan tsan)
 dun_e2e_test(server_subs 200 FULL asan tsan)
@@ -268,6 +269,7 @@ dun_e2e_test(dashboard_cost 600 LOAD 4 MEASURES LONG)
 dun_e2e_test(node_client 200)
 dun_e2e_test(backend_calls 300 LOAD 2)
 dun_e2e_test(backend_failover 300 LOAD 2)
+dun_e2e_test(backend_order 600 LOAD 2)
 dun_e2e_test(sdks 400 LOAD 4)
 dun_e2e_test(client_recovery 200)
 dun_e2e_test(client_name 300)
@@ -276,6 +278,7 @@ dun_e2e_test(comeback 900 LOAD 2 MEASURES) # at its full size, eight busy client
 dun_e2e_test(examples 200 LOAD 2)
 dun_e2e_test(example_pages 300 LOAD 2)
 dun_e2e_test(example_mqtt 300 LOAD 2)
+dun_e2e_test(example_chat 300 LOAD 4)
 dun_e2e_test(differential 1800 LOAD 2 LONG ONLINE) # builds Centrifugo
 dun_e2e_test(openapi 1800 LOAD 4)
 

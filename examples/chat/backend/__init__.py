@@ -1,0 +1,1 @@
+"""The backend of the chat. app.py puts it together."""
