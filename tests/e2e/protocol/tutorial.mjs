@@ -5,8 +5,9 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import http from 'node:http';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parse } from 'yaml';
 import { Browser } from '../lib/browser.mjs';
-import { binDir } from '../lib/env.mjs';
+import { binDir, dunlin, dunlind } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
 import { openPage } from '../lib/page.mjs';
 import { run, scratchDir, story } from '../lib/peers.mjs';
@@ -70,6 +71,8 @@ async function startCommand(output) {
   return child;
 }
 
+let backend;
+
 story('the chat of the tutorial requires its secrets, and survives the kill of each peer', async () => {
   mkdirSync(checkout);
   cpSync(at('clients/js'), join(checkout, 'clients/js'), { recursive: true });
@@ -82,7 +85,7 @@ story('the chat of the tutorial requires its secrets, and survives the kill of e
   assert.equal((await request(`http://127.0.0.1:8001/events/chat:lobby?token=${forged}`)).status, 401);
   saveFile('js');
   saveFile('html');
-  await startCommand(/^open/);
+  backend = await startCommand(/^open/);
 
   const browser = await Browser.start();
   const page = await openPage(browser, /^Open <(.*?)>/m.exec(tutorial)[1]);
@@ -98,7 +101,6 @@ story('the chat of the tutorial requires its secrets, and survives the kill of e
   assert.equal(await page.shows('#messages', all), all);
   assert.ok((await page.value('changes')) > 0, 'the page never lost its peer');
   assert.deepEqual(await page.faults(), []);
-  assert.deepEqual(blocks, []);
   if (process.env.DUN_SCREENSHOTS) writeFileSync(join(process.env.DUN_SCREENSHOTS, 'tutorial.png'), await page.screenshot());
 
   const dashboard = await openPage(browser, /\[dashboard\]\S+ at <(.*?)>/.exec(tutorial)[1]);
@@ -114,4 +116,41 @@ story('the chat of the tutorial requires its secrets, and survives the kill of e
   await browser.close();
   cluster.child.kill('SIGINT');
   await within('the cluster stops', 30_000, cluster.exited);
+});
+
+// This needs no container engine: one peer gets the arguments and variables of its service, and a cluster of its own.
+story('with the files for Compose, a peer takes the secrets of the backend and the origin of the page', async () => {
+  const keygen = (...flags) => execFileSync(dunlin, ['keygen', ...flags], { encoding: 'utf8' }).trim();
+  const secrets = { DUNLIN_CLUSTER_KEY: keygen(), DUNLIN_API_KEY: keygen('--secret'), DUNLIN_TOKEN_HMAC_SECRET: keygen('--secret') };
+  writeFileSync(join(checkout, '.env'), Object.entries(secrets).map(([name, value]) => `${name}=${value}\n`).join(''));
+  await runCommands(checkout);
+  const { file, text } = nextBlock('yaml');
+  assert.deepEqual(blocks, []);
+  assert.ok(tutorial.includes(`COMPOSE_FILE=compose.yaml:${file}`));
+
+  const base = parse(readFileSync(at('compose.yaml'), 'utf8'), { merge: true }).services;
+  const added = parse(text).services;
+  assert.deepEqual(Object.keys(added), Object.keys(base));
+  assert.deepEqual(Object.keys(base.n1.environment), Object.keys(secrets));
+  const [source, target] = added.n1.volumes[0].split(':');
+  const mounted = join(scratchDir(), 'mounted.yaml'); // the files of the secrets do not lie beside it
+  cpSync(join(checkout, source), mounted);
+  const words = [...added.n1.entrypoint.slice(1), ...base.n1.command].filter((word) => !/^--(voters|join)=/.test(word));
+  mkdirSync(join(scratchDir(), 'volume'));
+  const args = words.map((word) => word.replace(target, mounted).replace('/var/lib/dunlin', join(scratchDir(), 'volume')));
+  const peer = run(dunlind, ['--name=n1', '--voters=n1', ...args], { env: secrets, cwd: scratchDir() });
+
+  // The backend of the story above has the old secrets.
+  backend.child.kill();
+  await backend.exited;
+  const restarted = run(process.execPath, ['server.mjs'], { cwd: project });
+  await until('the backend publishes', 60_000, async () => {
+    assert.equal(peer.status, undefined, peer.stderr);
+    return (await fetch('http://127.0.0.1:3000/say', { method: 'POST', body: 'hello' })).ok;
+  });
+  const token = await (await fetch('http://127.0.0.1:3000/token')).text();
+  const events = await fetch(`http://127.0.0.1:8000/events/chat:lobby?token=${token}`, { headers: { Origin: 'http://localhost:3000' } });
+  assert.deepEqual([events.status, events.headers.get('access-control-allow-origin')], [200, 'http://localhost:3000']);
+  await events.body.cancel();
+  for (const { child } of [restarted, peer]) child.kill('SIGKILL');
 });
