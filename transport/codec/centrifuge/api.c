@@ -564,17 +564,17 @@ int api_status(enum cmd_error code)
     case CMD_ERR_PERMISSION_DENIED: return 403;
     case CMD_ERR_UNKNOWN_CHANNEL:
     case CMD_ERR_METHOD_NOT_FOUND: return 404;
+    case CMD_ERR_UNAUTHORIZED: return 401;
     case CMD_ERR_BAD_REQUEST:
+    case CMD_ERR_ALREADY_SUBSCRIBED:
+    case CMD_ERR_TOKEN_EXPIRED:
+    case CMD_ERR_EXPIRED:
     case CMD_ERR_NOT_AVAILABLE: return 400;
     case CMD_ERR_UNRECOVERABLE_POSITION: return 416;
     case CMD_ERR_CONCURRENT_PAGINATION: return 409;
     case CMD_ERR_OUTCOME_UNKNOWN: return 504;
     case CMD_ERR_INTERNAL:
-    case CMD_ERR_UNAUTHORIZED:
-    case CMD_ERR_ALREADY_SUBSCRIBED:
     case CMD_ERR_LIMIT_EXCEEDED:
-    case CMD_ERR_TOKEN_EXPIRED:
-    case CMD_ERR_EXPIRED:
     case CMD_ERR_HALTED:
     case CMD_ERR_TOO_MANY_REQUESTS: return 500;
     }

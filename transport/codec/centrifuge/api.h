@@ -129,7 +129,7 @@ void api_write_node(struct dun_buf *b, const struct api_node *n); /* one of `nod
  * says what to correct. @transport: X-Centrifugo-Error-Mode: transport was asked,
  * so the error object alone is the body and api_status the HTTP status. */
 void api_write_error(struct dun_buf *b, enum cmd_error code, const char *detail, bool transport);
-/* 103->403, 102/104->404, 107/108->400, 112->416, 113->409, 1000->504; others 500. */
+/* The HTTP status of an error in that mode. Overload and limits keep 500, at which callers retry. */
 int api_status(enum cmd_error code);
 
 #endif
