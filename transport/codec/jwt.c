@@ -107,7 +107,7 @@ static dun_err check_header(struct dun_slice raw, struct dun_buf *scratch, struc
 /* The claims as JSON text; empty if absent. */
 struct raw_claims {
     struct dun_slice sub, channel, client, exp, nbf, expire_at, info, b64info, data, b64data,
-        channels, subs, override, meta, iss, aud, acl;
+        channels, subs, override, meta, iss, aud, acl, iat;
 };
 
 #define RAW(name)                                                \
@@ -117,7 +117,7 @@ struct raw_claims {
 static const struct json_field fields[] = {
     RAW(sub),      RAW(channel), RAW(client), RAW(exp),     RAW(nbf),      RAW(expire_at),
     RAW(info),     RAW(b64info), RAW(data),   RAW(b64data), RAW(channels), RAW(subs),
-    RAW(override), RAW(meta),    RAW(iss),    RAW(aud),     RAW(acl)};
+    RAW(override), RAW(meta),    RAW(iss),    RAW(aud),     RAW(acl),      RAW(iat)};
 #undef RAW
 
 /* Libraries write null for a claim that was not set. */
@@ -365,6 +365,8 @@ dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy, stru
     e = read_claims(&raw, scratch, &c, refusal);
     if (e == DUN_OK) e = check_claims(&raw, &c, policy, refusal);
     if (e != DUN_OK) return e;
+    /* Older releases ignored this claim, so a bad one must not fail the token. */
+    if (!read_date(raw.iat, &c.issued_s)) c.issued_s = 0;
     /* A token must not grant more here than it does in Centrifugo. */
     if (!is_empty(c.subs)) c.channels = dun_slice("", 0);
     *out = c;

@@ -23,6 +23,7 @@ struct jwt_claims {
     struct dun_slice channel, client; /* subscription tokens */
     bool has_client;
     uint64_t exp_s, nbf_s; /* 0 = absent */
+    uint64_t issued_s;     /* a token's `iat`, or when the backend was asked; 0 = unknown */
     bool has_expire_at;
     uint64_t expire_at_s;      /* 0 = never, when has_expire_at */
     struct dun_slice info;     /* raw; b64info decoded and checked wins over info */

@@ -308,6 +308,7 @@ struct hub {
     void *hooks_ctx;
     uint8_t worker; /* goes into cookies */
     uint64_t now_ms, now_us, wall_ms;
+    uint64_t backend_asked_s; /* while a backend_answer_fn runs: the wall clock at its request */
     struct hub_mode mode;
     struct dun_prng prng;
     uint8_t hash_key[16];

@@ -97,6 +97,7 @@ struct session {
     uint32_t out_saved;            /* by compression, since the last input */
     uint32_t out_recent;           /* added since session_allow_transit(), without overflow */
     uint32_t due_s;
+    uint32_t issued_s;      /* access_issued_s() of its login; a renewal does not change it */
     uint32_t half_s;        /* when input of it was complete last; see made_use() */
     uint16_t pending_count; /* leaves out the publishes to feeds */
     uint16_t waiting;       /* questions that wait for a barrier */

@@ -8,6 +8,7 @@
 #include "transport/codec/utf8.h"
 #include "transport/hub/bus/relay.h"
 #include "transport/hub/cursor/cursor.h"
+#include "transport/presence/call_time.h"
 #include "transport/presence/client_index.h"
 #include "transport/presence/state.h"
 
@@ -89,35 +90,66 @@ static bool concerns(const struct control *o, const struct session *s)
            (o->client.len == 0 || dun_slice_eq(o->client, who.id)) && !is_kept(o->keep, who.id);
 }
 
-static bool carry_out(const struct control *o, struct session *s)
+/* The caller's clock and this peer's may disagree about the second in which a command was called. */
+struct call_window {
+    uint64_t earliest_s, latest_s;
+};
+
+static struct call_window call_window_of(const struct hub *h, const struct control *o)
 {
+    struct call_time t;
+    if (call_time_read(o->terms, &t) != DUN_OK)
+        return (struct call_window){h->wall_ms / 1000, UINT64_MAX};
+    /* A delay on the way makes this later, so the command spares less. */
+    uint64_t ours_s = (t.ago_ms < h->wall_ms ? h->wall_ms - t.ago_ms : 0) / 1000;
+    uint64_t theirs_s = t.at_ms / 1000;
+    return ours_s < theirs_s ? (struct call_window){ours_s, theirs_s}
+                             : (struct call_window){theirs_s, ours_s};
+}
+
+static bool subscribe_client(const struct control *o, struct call_window call, struct session *s)
+{
+    if (sub_find(s, o->channel) != NULL || s->proto->subscribe == NULL ||
+        !s->proto->subscribe(s, o->channel, o->terms))
+        return false;
+    /* The repeats of an earlier unsubscribe must spare it, and any later unsubscribe must not. */
+    struct sub *sub = sub_find(s, o->channel);
+    if (sub != NULL) sub_set_issued_s(sub, call.earliest_s);
+    return true;
+}
+
+static bool carry_out(const struct control *o, struct call_window call, struct session *s)
+{
+    if (o->kind == CONTROL_UNSUBSCRIBE) {
+        struct sub *sub = sub_find(s, o->channel);
+        if (sub == NULL || sub_issued_s(sub) > call.latest_s) return false;
+        s->proto->unsubscribe(s, sub);
+        return true;
+    }
+    if (s->issued_s > call.latest_s) return false;
     if (o->kind == CONTROL_DISCONNECT) {
         s->proto->disconnect(s, o->code, o->reason);
         return true;
     }
     if (o->kind == CONTROL_REFRESH) return s->proto->refresh(s, o->terms);
-    struct sub *sub = sub_find(s, o->channel);
-    if (o->kind == CONTROL_SUBSCRIBE)
-        return sub == NULL && s->proto->subscribe != NULL &&
-               s->proto->subscribe(s, o->channel, o->terms);
-    if (sub != NULL) s->proto->unsubscribe(s, sub);
-    return sub != NULL;
+    return subscribe_client(o, call, s);
 }
 
 static uint64_t run_command(struct hub *h, struct dun_slice bytes)
 {
     struct control o;
     if (!read_control(bytes, &o)) return 0;
+    struct call_window call = call_window_of(h, &o);
     if (o.session.len > 0 || o.client.len > 0) {
         struct session *s =
             o.session.len > 0 ? relay_find(h, o.session.data) : client_index_find(h, o.client);
-        return s != NULL && concerns(&o, s) && carry_out(&o, s);
+        return s != NULL && concerns(&o, s) && carry_out(&o, call, s);
     }
     /* A client that is disconnected here stays in the index until its worker frees the session. */
     struct client_walk walk = client_index_walk(h, o.user);
     uint64_t count = 0;
     for (struct session *s; (s = client_index_next(&walk)) != NULL;)
-        count += concerns(&o, s) && carry_out(&o, s);
+        count += concerns(&o, s) && carry_out(&o, call, s);
     return count;
 }
 

@@ -1,6 +1,8 @@
 /* transport/presence/control.h: what the server API does to clients, wherever they are connected.
  * How: a control command goes to all workers of all peers as a query (query.h), and the result is
- * the number of clients that it affected. */
+ * the number of clients that it affected.
+ * A caller repeats a command for seconds after a peer's death. So it may say when it was called, and
+ * the command then spares what was issued later. */
 #ifndef DUN_TRANSPORT_PRESENCE_CONTROL_H
 #define DUN_TRANSPORT_PRESENCE_CONTROL_H
 
@@ -22,7 +24,10 @@ struct control {
     struct dun_slice channel; /* UNSUBSCRIBE, SUBSCRIBE */
     uint16_t code;            /* DISCONNECT: of the close */
     struct dun_slice reason;  /* likewise; text */
-    struct dun_slice terms;   /* SUBSCRIBE, REFRESH: a JSON object, which the protocol reads */
+    /* A JSON object, which the protocol reads for SUBSCRIBE and REFRESH. The others may have none.
+     * Its member `called` (call_time.h) travels here because older peers ignore it, whereas they
+     * would drop a command with a further element. */
+    struct dun_slice terms;
 };
 
 /* Appends the command as the subject of a query. @number is random, so no two share a result. */

@@ -12,10 +12,12 @@ const GROUPED = REPEATABLE.filter((method) => method !== 'broadcast' && method !
 const MESSAGE_FIELDS = ['data', 'b64data', 'tags', 'idempotency_key', 'version', 'version_epoch', 'skip_history', 'retain'];
 export const GROUP_COMMANDS_MAX = 1024;
 const GROUP_BYTES_MAX = 900 << 10; // This leaves room for the methods' names in a request of 1 MiB.
+const DATED_BYTES_MAX = 4000; // This leaves room for `called` in a control command, which may have 4,096 bytes.
 
 /** @typedef {Record<string, any>} Fields */
+/** @typedef {{ wallMs: number, monotonicMs: number }} CallTime */
 /** `json` lacks a broadcast's channels, because a retry names only those that failed.
- *  @typedef {{ method: string, json: string, channels: (string | undefined)[], key?: string }} Command */
+ *  @typedef {{ method: string, json: string, channels: (string | undefined)[], key?: string, called?: CallTime }} Command */
 
 /** @param {string} method @param {Fields} fields */
 function completeMessage(method, fields) {
@@ -40,10 +42,21 @@ export function prepare(method, given) {
   if ('user' in fields) fields.user = userId(fields.user, 'user');
   if (method === 'publish' || method === 'broadcast') completeMessage(method, fields);
   const key = fields.idempotency_key;
+  if (CONTROLS.includes(method)) {
+    const json = JSON.stringify(fields);
+    const dated = json !== '{}' && !('called' in fields) && Buffer.byteLength(json) <= DATED_BYTES_MAX;
+    return { method, json, channels: [fields.channel], key, called: dated ? { wallMs: Date.now(), monotonicMs: performance.now() } : undefined };
+  }
   if (method !== 'broadcast') return { method, json: JSON.stringify(fields), channels: [fields.channel], key };
   const { channels, ...rest } = fields;
   if (!Array.isArray(channels)) throw new TypeError('broadcast takes an array of channels');
   return { method, json: JSON.stringify(rest), channels: [...channels], key };
+}
+
+/** A control command says when it was called, so that a late attempt spares the user's next login. @param {Command} command */
+export function encodeAttempt({ json, called }) {
+  if (!called) return json;
+  return `{"called":{"at_ms":${called.wallMs},"ago_ms":${Math.floor(performance.now() - called.monotonicMs)}},${json.slice(1)}`;
 }
 
 /** @param {Fields[]} commands */

@@ -1,5 +1,5 @@
 // One request through all its attempts: what to send, and what a reply means for each item. It does no I/O.
-import { CONTROLS, REPEATABLE } from './commands.js';
+import { CONTROLS, REPEATABLE, encodeAttempt } from './commands.js';
 
 const UNAVAILABLE = 100;
 const OVERLOADED = 111;
@@ -74,12 +74,12 @@ export class Step {
     const { method, shared, pipeline } = this.#group;
     // A peer that does not halt would let a channel's second publish overtake a first one that it refuses.
     const items = (this.#sent = shared && !peer.halts ? firstOfEachChannel(this.items) : this.items);
-    const { json } = items[0].command;
+    const json = encodeAttempt(items[0].command);
     this.attempts++;
     this.path = method !== 'broadcast' && this.items.length > 1 ? 'batch' : method;
     if (this.path === 'broadcast') return `{"channels":${JSON.stringify(items.map(({ channel }) => channel))},${json.slice(1)}`;
     if (this.path !== 'batch') return json;
-    const commands = items.map(({ command }) => `{"${method}":${command.json}}`);
+    const commands = items.map(({ command }) => `{"${method}":${encodeAttempt(command)}}`);
     return `{"pipeline":${pipeline || shared},${shared ? '"halt":true,' : ''}"commands":[${commands}]}`;
   }
 

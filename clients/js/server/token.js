@@ -59,7 +59,9 @@ export async function signToken(secretOrKey, claims, options = {}) {
   const key = readKey(secretOrKey);
   const alg = algorithm ?? ALGORITHMS[key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? key.type];
   if (!alg || key.type === 'public') throw new TypeError('the key must be a private key of RSA, P-256, P-384, P-521 or Ed25519');
-  const payload = { ...claims, sub, exp: claims.exp ?? Math.ceil(Date.now() / 1000 + expiresIn) };
+  const now = Date.now() / 1000;
+  // By iat, the repeats of an earlier logout know that they must spare this token.
+  const payload = { ...claims, sub, iat: claims.iat ?? Math.floor(now), exp: claims.exp ?? Math.ceil(now + expiresIn) };
   const { SignJWT } = await loadJose();
   return new SignJWT(payload).setProtectedHeader({ alg, typ: 'JWT', kid: keyId }).sign(key);
 }

@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import time
 import uuid
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ GROUPED = REPEATABLE - {"broadcast", "refresh"}
 MESSAGE_FIELDS = ["data", "b64data", *PublishFields.__annotations__]
 GROUP_COMMANDS_MAX = 1024
 GROUP_BYTES_MAX = 900 << 10  # This leaves room for the methods' names in a request of 1 MiB.
+DATED_BYTES_MAX = 4000  # This leaves room for `called` in a control command, which may have 4,096 bytes.
 ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False)
 
 
@@ -27,6 +29,15 @@ class Command:
     body: bytes  # This lacks a broadcast's channels, because a retry names only those that failed.
     channels: list[str | None]
     key: str | None
+    called: tuple[float, float] | None = None  # These are the wall clock and the monotonic clock at the call.
+
+    def encode_attempt(self) -> bytes:
+        """A control command says when it was called, so that a late attempt spares the user's next login."""
+        if not self.called:
+            return self.body
+        wall, monotonic = self.called
+        ago = time.monotonic() - monotonic
+        return b'{"called":{"at_ms":%d,"ago_ms":%d},%b' % (wall * 1000, ago * 1000, self.body[1:])
 
 
 def encode(value: object) -> bytes:
@@ -61,7 +72,10 @@ def prepare(method: str, given: Mapping[str, Any]) -> Command:
     channels = list(channels)
     if not all(isinstance(channel, str | None) for channel in channels):
         raise TypeError(f"a channel of {method} is no str")
-    return Command(method, encode(fields), channels, fields.get("idempotency_key"))
+    command = Command(method, encode(fields), channels, fields.get("idempotency_key"))
+    if method in CONTROLS and fields and "called" not in fields and len(command.body) <= DATED_BYTES_MAX:
+        command.called = time.time(), time.monotonic()
+    return command
 
 
 def prepare_batch(commands: Iterable[Mapping[str, Any]]) -> list[Command]:

@@ -91,9 +91,9 @@ class Step:
         if self.path == "broadcast":
             return b'{"channels":%b,%b' % (encode([item.channel for item in items]), items[0].command.body[1:])
         if self.path != "batch":
-            return items[0].command.body
+            return items[0].command.encode_attempt()
         method, halt = self.method.encode(), b'"halt":true,' if shared else b""
-        commands = b",".join([b'{"%b":%b}' % (method, item.command.body) for item in items])
+        commands = b",".join([b'{"%b":%b}' % (method, item.command.encode_attempt()) for item in items])
         return b'{"pipeline":%b,%b"commands":[%b]}' % (encode(self._group.pipeline or shared), halt, commands)
 
     @property

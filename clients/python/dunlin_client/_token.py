@@ -73,5 +73,7 @@ def sign_token(
         payload["exp"] = math.ceil(time.time() + (expires_in or 3600))
     elif expires_in is not None:
         raise TypeError("give either exp or expires_in")
+    if claims.get("iat") is None:  # By this claim, the repeats of an earlier logout know to spare the token.
+        payload["iat"] = int(time.time())
     key, usual = read_key(secret_or_key)
     return jwt.encode(payload, key, algorithm or usual, {"kid": key_id} if key_id else None)

@@ -20,6 +20,15 @@ bool access_has_ended(const struct hub *h, const struct jwt_claims *terms)
     return expires_s != 0 && expires_s <= h->wall_ms / 1000;
 }
 
+uint32_t access_issued_s(const struct hub *h, const struct jwt_claims *terms)
+{
+    enum { RECENT_S = 24 * 3600 };
+    uint64_t now_s = h->wall_ms / 1000;
+    /* If the signer's clock is ahead by more than a rounding, an old token could pass for new. */
+    if (terms->issued_s > now_s + 1 || terms->issued_s + RECENT_S < now_s) return 0;
+    return (uint32_t)(terms->issued_s < now_s ? terms->issued_s : now_s);
+}
+
 /* An insecure peer lets clients stay without a token, so it does not end those that have one. */
 static uint64_t end_of_grant(const struct hub *h, const struct jwt_claims *terms)
 {
@@ -176,6 +185,9 @@ static struct sub_options subscription_options(const struct hub *h, const struct
     const struct jwt_claims *terms = q->terms != NULL ? q->terms : &no_terms;
     bool history = hub_log_has_history(h, ns, q->channel);
     struct sub_options o = {.expires_s = end_of_grant(h, terms)};
+    /* Without a token or a backend's reply of its own, a subscription relies on the login. */
+    bool by_login = q->basis != ACCESS_BY_TOKEN && terms->issued_s == 0 && q->session != NULL;
+    o.issued_s = by_login ? q->session->issued_s : access_issued_s(h, terms);
     bool reads = namespace_allows(h, q, ns, RIGHTS_HISTORY, true);
     bool asks = q->wishes.recoverable || q->stream;
     o.recoverable = history && (overridden(terms, "force_recovery", ns->force_recovery) ||

@@ -93,5 +93,8 @@ dun_err access_connection(const struct hub *h, enum access_term_source source,
 
 /* The grace period is for grants that a client holds, so it does not count here. */
 bool access_has_ended(const struct hub *h, const struct jwt_claims *terms);
+/* When @terms were issued, in Unix seconds, and never later than now. Returns 0 if that is unknown,
+ * doubtful or long ago. A control command spares what was issued after its call. */
+uint32_t access_issued_s(const struct hub *h, const struct jwt_claims *terms);
 
 #endif

@@ -186,6 +186,7 @@ enum login_result login_decide(struct session *s, const struct login_request *q,
     enum login_result r = authenticate(s, q, &out->claims);
     if (r != LOGIN_GRANTED) return r;
     mistakes_check_claims(s->hub, &out->claims);
+    s->issued_s = access_issued_s(s->hub, &out->claims);
     if (access_connection(s->hub, ACCESS_LOGIN, &out->claims, &out->expires_s) != DUN_OK)
         return LOGIN_TERMS_ENDED;
     for (uint32_t i = 0; i < q->channel_count; i++) {

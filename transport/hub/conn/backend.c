@@ -14,6 +14,7 @@ struct backend_request {
     enum backend_kind kind;
     backend_answer_fn done;
     void *owner, *handle;
+    uint64_t asked_s;
 };
 
 const char *backend_name(enum backend_kind kind)
@@ -55,7 +56,7 @@ dun_err backend_ask(struct hub *h, struct backend_request **slot, enum backend_k
     const struct hub_backend *b = &h->ops.backend;
     DUN_ASSERT(*slot == NULL && h->options->backend.urls[kind] != NULL);
     struct backend_request *r = dun_malloc(sizeof *r);
-    *r = (struct backend_request){h, slot, kind, done, owner, NULL};
+    *r = (struct backend_request){h, slot, kind, done, owner, NULL, h->wall_ms / 1000};
     r->handle = b->post(b->ctx, kind, headers, body, r);
     counter_add(&h->counters, COUNTER_ASKED + kind, 1);
     if (r->handle == NULL) {
@@ -96,6 +97,7 @@ const char *backend_answered(struct backend_request *r, dun_err e, struct dun_sl
 {
     DUN_ASSERT(*r->slot == r);
     *r->slot = NULL;
+    r->hub->backend_asked_s = r->asked_s;
     const char *wrong = r->done(r->owner, r->kind, e, body);
     if (e != DUN_OK || wrong != NULL)
         counter_add(&r->hub->counters, COUNTER_UNANSWERED + r->kind, 1);

@@ -42,6 +42,8 @@ struct sub_owed {
     bool value : 1;     /* after a gap, it gets the newest message, which is the channel's state */
 };
 
+enum { SUB_ISSUED_BITS = 30 }; /* These cover 34 years, and fit into the padding of struct sub. */
+
 struct sub {
     struct sub *next, *previous; /* in its session, which has room for only one pointer */
     struct session *owner;
@@ -65,6 +67,7 @@ struct sub {
     bool polls : 1;     /* as in struct sub_resume */
     bool deletions : 1; /* as in struct sub_options */
     bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
+    uint32_t issued_s : SUB_ISSUED_BITS; /* the low bits of sub_issued_s() */
 };
 
 /* The client of a plain subscription knows no positions. Its cursor counts all the same, to notice a loss. */

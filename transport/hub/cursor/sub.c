@@ -217,6 +217,20 @@ bool sub_state_fits(const struct session *s, size_t filter, size_t info, const s
     return filter <= SUB_FILTERS_MAX && info <= SUB_INFOS_MAX;
 }
 
+enum { ISSUED_MASK = (1 << SUB_ISSUED_BITS) - 1 };
+
+void sub_set_issued_s(struct sub *sub, uint64_t issued_s)
+{
+    sub->issued_s = issued_s & ISSUED_MASK;
+}
+
+uint64_t sub_issued_s(const struct sub *sub)
+{
+    uint64_t now_s = sub->owner->hub->wall_ms / 1000;
+    uint64_t age_s = (now_s - sub->issued_s) & ISSUED_MASK;
+    return sub->issued_s == 0 || age_s > now_s ? 0 : now_s - age_s;
+}
+
 struct sub *sub_create(struct session *s, struct dun_slice channel, const struct hub_namespace *ns,
                        const struct sub_options *o)
 {
@@ -234,6 +248,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     sub->announced = o->announced;
     sub->joins = o->joins;
     sub->deletions = o->deletions;
+    sub_set_issued_s(sub, o->issued_s);
     sub->extra = &no_extra;
     settle_owed(sub, c->history);
     sub_renew(sub, o);

@@ -44,7 +44,8 @@ struct sub_start {
 struct sub_options {
     bool recoverable, positioned;
     bool listed, announced, joins;
-    bool deletions; /* it gets them even without announce_deletions */
+    bool deletions;    /* it gets them even without announce_deletions */
+    uint32_t issued_s; /* see access_issued_s() */
     uint64_t expires_s;
     struct dun_slice chan_info, data;
 };
@@ -76,6 +77,9 @@ struct sub_terms sub_terms(const struct sub *sub);
 uint64_t sub_expires_s(const struct sub *sub); /* wall clock; 0 = never */
 uint64_t sub_tag(const struct sub *sub);       /* the protocol's own bits */
 void sub_add_tag(struct sub *sub, uint64_t bits);
+/* When its first grant was issued; see access_issued_s(). */
+uint64_t sub_issued_s(const struct sub *sub);
+void sub_set_issued_s(struct sub *sub, uint64_t issued_s);
 struct sub_position sub_position(const struct sub *sub);
 /* Appends the epoch by which the client can resume, and returns the offset. */
 uint64_t sub_write_position(const struct sub *sub, struct dun_buf *out);

@@ -13,6 +13,7 @@
 #include "transport/hub/publish/broadcast.h"
 #include "transport/hub/publish/pending.h"
 #include "transport/hub/publish/publish.h"
+#include "transport/presence/call_time.h"
 #include "transport/presence/control.h"
 #include "transport/protocol/api/api_call.h"
 #include "transport/protocol/api/api_drain.h"
@@ -344,7 +345,7 @@ static dun_err connections(struct session *s, struct dun_slice body, struct api_
 
 /* All peers have to do it, so all are asked, and the answer says how many clients it concerned. */
 static dun_err give(struct session *s, enum control_kind kind, const struct api_order *q,
-                    struct api_refusal *why)
+                    struct dun_slice body, struct api_refusal *why)
 {
     struct control o = {.kind = kind,
                         .user = q->user,
@@ -354,15 +355,27 @@ static dun_err give(struct session *s, enum control_kind kind, const struct api_
                         .code = q->code,
                         .reason = q->reason,
                         .terms = q->terms};
-    struct dun_buf text = {0};
+    struct dun_buf text = {0}, terms = {0};
+    struct call_time called;
     uint8_t key[RELAY_KEY_BYTES];
+    dun_err dated = call_time_read(body, &called);
+    if (dated == DUN_E_MALFORMED) {
+        (void)refuse(why, CMD_ERR_BAD_REQUEST,
+                     "called must be {\"at_ms\": integer, \"ago_ms\": integer}");
+        return DUN_E_MALFORMED;
+    }
     if (q->session.len > 0) {
         if (!relay_read_key(q->session, key))
             return refuse(why, CMD_ERR_BAD_REQUEST,
                           "session is not 32 hexadecimal digits; take it from the connect result");
         o.session = dun_slice(key, sizeof key);
     }
+    if (dated == DUN_OK && kind == CONTROL_DISCONNECT) { /* The others' terms are their body. */
+        call_time_write(&terms, &called);
+        o.terms = dun_buf_view(&terms);
+    }
     control_write(&o, dun_prng_next(&s->hub->prng), &text);
+    dun_buf_deinit(&terms);
     DUN_ASSERT(text.len <= CONTROL_MAX);
     dun_err e = ask(s, QUERY_CONTROL, dun_buf_view(&text), why);
     dun_buf_deinit(&text);
@@ -373,14 +386,15 @@ static dun_err disconnect(struct session *s, struct dun_slice body, struct api_r
 {
     struct api_order q;
     dun_err e = api_decode_disconnect(body, &s->hub->scratch, &q, why);
-    return e == DUN_OK ? give(s, CONTROL_DISCONNECT, &q, why) : e;
+    return e == DUN_OK ? give(s, CONTROL_DISCONNECT, &q, body, why) : e;
 }
 
 static dun_err refresh(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
     struct api_order q;
     dun_err e = api_decode_refresh(body, &s->hub->scratch, &q, why);
-    return e == DUN_OK ? give(s, q.expired ? CONTROL_DISCONNECT : CONTROL_REFRESH, &q, why) : e;
+    return e == DUN_OK ? give(s, q.expired ? CONTROL_DISCONNECT : CONTROL_REFRESH, &q, body, why)
+                       : e;
 }
 
 static dun_err check_terms(const struct hub *h, struct dun_slice terms, struct api_refusal *why)
@@ -400,14 +414,14 @@ static dun_err subscribe(struct session *s, struct dun_slice body, struct api_re
     dun_err e = api_decode_subscribe(body, &s->hub->scratch, &q, why);
     if (e != DUN_OK || !check_channel(s, q.channel, RIGHTS_SUBSCRIBE)) return e;
     e = check_terms(s->hub, q.terms, why);
-    return e == DUN_OK ? give(s, CONTROL_SUBSCRIBE, &q, why) : e;
+    return e == DUN_OK ? give(s, CONTROL_SUBSCRIBE, &q, body, why) : e;
 }
 
 static dun_err unsubscribe(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
     struct api_order q;
     dun_err e = api_decode_subscribe(body, &s->hub->scratch, &q, why);
-    return e == DUN_OK ? give(s, CONTROL_UNSUBSCRIBE, &q, why) : e;
+    return e == DUN_OK ? give(s, CONTROL_UNSUBSCRIBE, &q, body, why) : e;
 }
 
 /* ---- rpc ---- */

@@ -139,6 +139,7 @@ static const char *answered(void *owner, enum backend_kind kind, dun_err e, stru
     struct verdict v;
     const char *wrong = convert_verdict(kind, e, body, &scratch, &v);
     if (v.kind == VERDICT_EMPTY) wrong = interpret_empty(s->hub->options, kind, &v);
+    v.grant.issued_s = s->hub->backend_asked_s;
     if (kind == BACKEND_REFRESH) {
         take_refresh(s, &v);
     } else if (v.kind == VERDICT_DISCONNECT) {

@@ -14,6 +14,7 @@ static const char *take_verdict(void *owner, enum backend_kind kind, dun_err e,
     struct dun_buf scratch = {0};
     struct verdict verdict;
     const char *wrong = backend_read_verdict(kind, e, body, &scratch, &verdict);
+    verdict.grant.issued_s = c->session->hub->backend_asked_s;
     mqtt_work(c)->verdict = &verdict;
     session_resume(c->session);
     c->work->verdict = NULL;
