@@ -97,10 +97,10 @@ export class Caller {
     }
   }
 
-  /** @param {Command[][]} parts @param {{ pipeline?: boolean, shared?: boolean }} terms */
-  async #runGroups(parts, terms) {
+  /** @param {Command[][]} parts @param {boolean} pipeline */
+  async #runGroups(parts, pipeline = false) {
     const deadline = performance.now() + this.#timeout;
-    const groups = parts.map((commands) => new Group(commands, { ...terms, deadline }));
+    const groups = parts.map((commands) => new Group(commands, deadline, pipeline));
     for (const group of groups) this.#queue.reserve(group);
     let ended = false;
     for (const group of groups) {
@@ -117,14 +117,14 @@ export class Caller {
   async #runBatch(fields) {
     checkNames('field of batch', fields, ['commands', 'pipeline']);
     const commands = prepareBatch(fields.commands);
-    const parts = await this.#runGroups(split(commands), { pipeline: Boolean(fields.pipeline) });
+    const parts = await this.#runGroups(split(commands), Boolean(fields.pipeline));
     const replies = parts.map((part, index) => (part instanceof ApiError ? null : { [commands[index].method]: part }));
     return [combine('batch', parts, { replies })];
   }
 
   /** @param {string} method @param {Fields} fields @returns {Promise<any>} */
   async call(method, fields = {}) {
-    const running = method === 'batch' ? this.#runBatch(fields) : this.#runGroups([[prepare(method, fields)]], { shared: method === 'publish' });
+    const running = method === 'batch' ? this.#runBatch(fields) : this.#runGroups([[prepare(method, fields)]]);
     this.#running.add(running);
     const [outcome] = await running.finally(() => this.#running.delete(running));
     if (!(outcome instanceof ApiError)) return outcome;

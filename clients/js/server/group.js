@@ -17,6 +17,8 @@ const NOT_SENT = { reason: 'it was not sent, because an earlier command failed o
  * @property {object} [result]
  * @property {'waiting' | 'ready' | 'taken' | 'settled'} state The queue sets it.
  * @property {Item} [next] The next publish to its channel.
+ * @property {boolean} [shared] Its present step sends it as a publish that may share a batch with other calls.
+ * @property {boolean} [queued] It belongs to a broadcast, and has had to wait for its channel.
  * @property {boolean} [alone] A batch with it was rejected as a whole.
  */
 
@@ -28,15 +30,16 @@ export class Group {
 
   /**
    * @param {Command[]} commands These have the same method.
-   * @param {{ deadline: number, pipeline?: boolean, shared?: boolean }} terms A shared group may join other calls in a batch.
+   * @param {number} deadline @param {boolean} pipeline
    */
-  constructor(commands, { deadline, pipeline = false, shared = false }) {
+  constructor(commands, deadline, pipeline) {
     this.#commands = commands;
     this.method = commands[0].method;
     this.ordered = this.method === 'publish' || this.method === 'broadcast';
     this.deadline = deadline;
     this.pipeline = pipeline;
-    this.shared = shared;
+    // The batches that calls share are pipelined, which a batch of several commands must have asked for.
+    this.shared = this.method === 'publish' && (commands.length === 1 || pipeline);
     /** @type {Item[]} */
     this.items = commands.flatMap((command) =>
       command.channels.map((channel) => ({ group: this, command, channel, open: true, unknown: false, failure: NOT_SENT, state: 'waiting' })));

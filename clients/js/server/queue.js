@@ -2,6 +2,7 @@
 // (1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
 // (2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
 //     Kafka topic shares no request with other channels. Any other group has a line of its own.
+//     A broadcast that waits for a few channels sends to them as plain publishes.
 // (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
 import { Buffer } from 'node:buffer';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
@@ -10,12 +11,16 @@ import { Step } from './step.js';
 
 const HOLD_MS = 20; // It counts for each running step of the line, so that slow requests cannot take all connections.
 const BATCH_BYTES_MAX = 256 << 10;
+const ITEM_BYTES = 32; // This covers what a batch adds to a command.
 const NO_BATCHES_MS = 30_000;
+const STEADY_COUNT = 32;
+const QUEUED_CHANNELS_MAX = 4; // A broadcast to more busy channels is cheaper than a publish to each.
 
 /** @typedef {import('./group.js').Group} Group */
 /** @typedef {import('./group.js').Item} Item */
 /** `depth` limits the lane's items in one step, so that a run of refusals is not sent again and again.
- *  @typedef {{ first: Item, last: Item, depth: number }} Lane */
+ *  `streak` counts its successes since its last failure.
+ *  @typedef {{ first: Item, last: Item, depth: number, streak: number }} Lane */
 /** @typedef {{ key: unknown, ready: Set<Item>, running: number, holder?: Step }} Line */
 /** Call `release` after each attempt. @typedef {(step: Step, release: (marginMs: number) => void) => Promise<void>} Send */
 
@@ -28,6 +33,8 @@ export class Queue {
   #changed = new Set();
   #batchesWork = false;
   #noBatchesUntil = 0;
+  #bytesMax = BATCH_BYTES_MAX;
+  #mayPublish = true;
   #send;
 
   /** @param {Send} send */
@@ -37,10 +44,12 @@ export class Queue {
 
   /** Fixes the order of the group's publishes. The group must be opened later, even if it is not to run. @param {Group} group */
   reserve(group) {
+    const busy = group.method === 'broadcast' ? group.items.filter(({ channel }) => this.#lanes.has(channel)) : [];
+    if (busy.length <= QUEUED_CHANNELS_MAX) for (const item of busy) item.queued = true;
     for (const item of group.ordered ? group.items : []) {
       const lane = this.#lanes.get(item.channel);
       if (lane) lane.last = lane.last.next = item;
-      else this.#lanes.set(item.channel, { first: item, last: item, depth: GROUP_COMMANDS_MAX });
+      else this.#lanes.set(item.channel, { first: item, last: item, depth: GROUP_COMMANDS_MAX, streak: 0 });
     }
   }
 
@@ -60,7 +69,7 @@ export class Queue {
     }
     const first = lane?.first ?? item;
     if (first.state !== 'waiting' || !first.group.opened) return;
-    const key = first.group.shared ? (/^\$?([^:]*):/.exec(first.channel ?? '')?.[1] ?? '') : first.group;
+    const key = this.#isShared(first) ? (/^\$?([^:]*):/.exec(first.channel ?? '')?.[1] ?? '') : first.group;
     const line = this.#lines.get(key) ?? { key, ready: new Set(), running: 0 };
     first.state = 'ready';
     line.ready.add(first);
@@ -69,8 +78,13 @@ export class Queue {
   }
 
   /** @param {Item} item */
+  #isShared(item) {
+    return item.group.shared || Boolean(item.queued && this.#mayPublish);
+  }
+
+  /** @param {Item} item */
   #mayJoin(item) {
-    return item.group.shared && !item.alone && performance.now() >= this.#noBatchesUntil;
+    return this.#isShared(item) && item.group.opened && !item.alone;
   }
 
   /** Takes publishes from the first lanes of the line, as many as fit into a batch. @param {Line} line */
@@ -81,13 +95,13 @@ export class Queue {
       let depth = this.#lanes.get(first.channel)?.depth ?? 1;
       for (let item = /** @type {Item | undefined} */ (first); item && depth > 0; item = item.next) {
         if (item.state === 'settled') continue;
-        if (!item.group.shared || item.alone) break;
-        bytes += Buffer.byteLength(item.command.json);
-        if (items.length === GROUP_COMMANDS_MAX || (items.length > 0 && bytes > BATCH_BYTES_MAX)) return items;
+        if (!this.#mayJoin(item)) break;
+        bytes += Buffer.byteLength(item.command.json) + (item.queued ? 3 * String(item.channel).length : 0) + ITEM_BYTES;
+        if (items.length === GROUP_COMMANDS_MAX || (items.length > 0 && bytes > this.#bytesMax)) return items;
         items.push(item);
         depth--;
       }
-      if (first.alone) break;
+      if (!this.#mayJoin(first)) break;
     }
     return items;
   }
@@ -96,10 +110,11 @@ export class Queue {
     for (const line of this.#changed) {
       while (line.ready.size > 0 && !line.holder) {
         const [first] = line.ready;
-        const joins = this.#mayJoin(first);
-        const items = joins ? this.#takeBatch(line) : first.group.shared ? [first] : [...line.ready];
-        for (const item of items) line.ready.delete(Object.assign(item, { state: 'taken' }));
-        this.#run(line, new Step(items), joins);
+        const joins = this.#mayJoin(first) && performance.now() >= this.#noBatchesUntil;
+        const items = joins ? this.#takeBatch(line) : line.key === first.group ? [...line.ready] : [first];
+        for (const item of items) line.ready.delete(Object.assign(item, { state: 'taken', shared: joins }));
+        const steady = items.map(({ channel }) => channel).filter((channel) => (this.#lanes.get(channel)?.streak ?? 0) >= STEADY_COUNT);
+        this.#run(line, new Step(items, new Set(steady)), joins);
       }
       if (line.running === 0 && !line.holder) this.#lines.delete(line.key);
     }
@@ -112,9 +127,13 @@ export class Queue {
     for (const item of ended) item.group.settle(item);
     for (const item of returned) item.state = 'waiting';
     for (const item of [...ended, ...returned]) {
-      const lane = item.group.shared && this.#lanes.get(item.channel);
-      if (lane) lane.depth = item.state === 'settled' ? lane.depth + 1 : 2;
+      const lane = item.shared && this.#lanes.get(item.channel);
+      if (!lane) continue;
+      lane.depth = item.state === 'settled' ? lane.depth + 1 : 2;
+      if (item.state === 'settled') lane.streak = item.result && step.attempts === 1 ? lane.streak + 1 : 0;
     }
+    this.#mayPublish &&= step.mayPublish;
+    if (step.batches === 'are too large') this.#bytesMax = Math.min(this.#bytesMax, step.bytes / 2);
     for (const item of [...ended, ...returned]) this.#advance(item);
     this.#batchesWork ||= step.batches === 'work';
     if (step.batches === 'are blocked') this.#noBatchesUntil = performance.now() + NO_BATCHES_MS;

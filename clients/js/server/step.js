@@ -1,7 +1,9 @@
 // One request through all its attempts: what to send, and what a reply means for each item. It does no I/O.
+import { Buffer } from 'node:buffer';
 import { CONTROLS, REPEATABLE, encodeAttempt } from './commands.js';
 
 const UNAVAILABLE = 100;
+const DENIED = 103;
 const OVERLOADED = 111;
 const OUTCOME_UNKNOWN = 1000;
 const HALTED = 1001;
@@ -46,22 +48,38 @@ function firstOfEachChannel(items) {
   return items.filter(({ channel }) => !seen.has(channel) && seen.add(channel));
 }
 
+/** A shared step sends one channel of a broadcast as a publish. @param {Item} item */
+function encode({ command, channel }) {
+  return command.method === 'broadcast' ? `{"channel":${JSON.stringify(channel)},${command.json.slice(1)}` : encodeAttempt(command);
+}
+
 export class Step {
   attempts = 0;
-  /** What the attempts have shown about shared batches. @type {'work' | 'fail' | 'are blocked' | undefined} */
+  bytes = 0; // This is the size of the last request.
+  /** What the attempts have shown about shared batches. @type {'work' | 'fail' | 'are blocked' | 'are too large' | undefined} */
   batches;
+  mayPublish = true; // It is false if a key or a proxy has allowed only broadcasts.
   /** @type {Item[]} */
   #sent = [];
   /** @type {Set<Item>} */
   #returned = new Set();
-  #group;
+  #method;
+  #shared;
+  #pipeline;
+  #steady;
 
-  /** @param {Item[]} items These belong to one group, or all to shared groups. */
-  constructor(items) {
+  /**
+   * @param {Item[]} items These belong to one group, or are all shared.
+   * @param {Set<string | undefined>} steady The channels whose long bursts have had no failure lately.
+   */
+  constructor(items, steady) {
+    const [{ group, shared = false }] = items;
     this.items = items;
-    this.#group = items[0].group;
-    this.repeatable = REPEATABLE.includes(this.#group.method);
-    this.path = this.#group.method;
+    this.#shared = shared;
+    this.#steady = steady;
+    this.#pipeline = shared || group.pipeline;
+    this.path = this.#method = shared ? 'publish' : group.method;
+    this.repeatable = REPEATABLE.includes(this.#method);
   }
 
   /** The time until the first deadline. */
@@ -69,26 +87,39 @@ export class Step {
     return this.items.reduce((first, { group }) => Math.min(first, group.deadline), Infinity) - performance.now();
   }
 
+  /**
+   * A peer that does not halt lets a publish overtake one that it refuses, which then has to fail. So a channel's
+   * publishes overlap there only while its burst is steady, and would otherwise take too long. @param {Target} peer
+   */
+  #choose(peer) {
+    if (!this.#shared || peer.halts) return this.items;
+    const firsts = new Set(firstOfEachChannel(this.items));
+    return this.items.filter((item) => firsts.has(item) || (this.attempts === 0 && this.#steady.has(item.channel)));
+  }
+
   /** Sets `path`, and gives the body. @param {Target} peer */
   request(peer) {
-    const { method, shared, pipeline } = this.#group;
-    // A peer that does not halt would let a channel's second publish overtake a first one that it refuses.
-    const items = (this.#sent = shared && !peer.halts ? firstOfEachChannel(this.items) : this.items);
-    const json = encodeAttempt(items[0].command);
+    const items = (this.#sent = this.#choose(peer));
     this.attempts++;
-    this.path = method !== 'broadcast' && this.items.length > 1 ? 'batch' : method;
-    if (this.path === 'broadcast') return `{"channels":${JSON.stringify(items.map(({ channel }) => channel))},${json.slice(1)}`;
-    if (this.path !== 'batch') return json;
-    const commands = items.map(({ command }) => `{"${method}":${encodeAttempt(command)}}`);
-    return `{"pipeline":${pipeline || shared},${shared ? '"halt":true,' : ''}"commands":[${commands}]}`;
+    this.path = this.#method !== 'broadcast' && this.items.length > 1 ? 'batch' : this.#method;
+    if (this.path === 'broadcast') return `{"channels":${JSON.stringify(items.map(({ channel }) => channel))},${items[0].command.json.slice(1)}`;
+    if (this.path !== 'batch') return encode(items[0]);
+    const commands = items.map((item) => `{"${this.#method}":${encode(item)}}`);
+    const body = `{"pipeline":${this.#pipeline},${this.#shared ? '"halt":true,' : ''}"commands":[${commands}]}`;
+    this.bytes = Buffer.byteLength(body);
+    return body;
   }
 
   get #isSharedBatch() {
-    return this.#group.shared && this.path === 'batch';
+    return this.#shared && this.path === 'batch';
   }
 
   /** @param {string} where @param {Failure} failure @param {Item} item */
   #failItem(where, failure, item) {
+    if (this.#shared && item.group.method === 'broadcast' && !failure.temporary && (failure.code === DENIED || failure.status)) {
+      this.mayPublish = false;
+      return void this.#returned.add(item);
+    }
     item.unknown ||= Boolean(failure.unknown);
     item.open = Boolean(failure.temporary) && (this.repeatable || !item.unknown);
     // A peer's error code explains more than another peer's silence.
@@ -98,30 +129,30 @@ export class Step {
   /** The request has failed as a whole. @param {string} where @param {Failure} failure */
   fail(where, failure) {
     if (this.#isSharedBatch && !failure.temporary) {
-      // One message can cause 400 or 413. Any other refusal probably comes from a proxy that passes only /api/publish.
-      if (failure.status !== 400 && failure.status !== 413) this.batches = 'are blocked';
+      // One message can cause 400. Any other refusal probably comes from a proxy that passes only /api/publish.
+      if (failure.status !== 400) this.batches = failure.status === 413 ? 'are too large' : 'are blocked';
       return this.split();
     }
     if (this.#isSharedBatch && failure.unknown) this.batches ??= 'fail';
     for (const item of failure.unknown ? this.#sent : this.items) this.#failItem(where, failure, item);
   }
 
-  /** Gives up the batch, so that each publish gets a request of its own. */
+  /** Gives up the batch, so that its publishes go in smaller ones, or each alone. */
   split() {
-    for (const item of this.items) this.#returned.add(Object.assign(item, { alone: true }));
+    for (const item of this.items) this.#returned.add(Object.assign(item, { alone: this.batches !== 'are too large' }));
   }
 
   /** @param {{ code: number, message?: string, detail?: string }} error @returns {Failure} */
   #apiFailure({ code, message, detail }) {
     const reason = `${code} ${message}${detail ? ` (${detail})` : ''}`;
     // The error of an rpc may come from the application's backend, which has then run.
-    if (this.#group.method === 'rpc') return { reason, code, unknown: code === UNAVAILABLE || code === OUTCOME_UNKNOWN };
+    if (this.#method === 'rpc') return { reason, code, unknown: code === UNAVAILABLE || code === OUTCOME_UNKNOWN };
     return { reason, code, unknown: code === OUTCOME_UNKNOWN, temporary: [UNAVAILABLE, OVERLOADED, OUTCOME_UNKNOWN].includes(code) };
   }
 
   /** Gives false if the response is not the API's reply. @param {Target} peer @param {import('./peer.js').Response} response */
   receive(peer, { status, text }) {
-    const { method } = this.#group;
+    const method = this.#method;
     const body = status === 200 ? parseJson(text) : undefined;
     const isError = Number.isInteger(body?.error?.code);
     const replies = this.path === 'batch' ? body?.replies : this.path === 'broadcast' ? body?.result?.responses : body && [body];
@@ -144,18 +175,19 @@ export class Step {
     if (this.#isSharedBatch) {
       this.batches = 'work';
       peer.halts = body.halt === true;
-      this.#keepOnly(failed);
+      this.#keepOnly(failed, peer.halts);
     }
     return true;
   }
 
-  /** Only a channel's first open publish is retried here, if it has failed. The others return to the queue. @param {Set<Item>} failed */
-  #keepOnly(failed) {
+  /** Only a channel's first open publish is retried here, if it has failed. The others return to the queue.
+   *  @param {Set<Item>} failed @param {boolean} halts */
+  #keepOnly(failed, halts) {
     const published = new Set();
     for (const item of [...this.items].reverse()) {
       if (item.result) published.add(item.channel);
-      // Kafka can take a publish after it has refused an earlier one, whose retry would then break the order.
-      else if (published.has(item.channel) && !item.unknown) item.open = false;
+      // Kafka or an older peer can take a publish after an earlier one has failed, whose retry would break the order.
+      else if (published.has(item.channel) && failed.has(item) && !(halts && item.unknown)) item.open = false;
     }
     const open = this.items.filter((item) => item.open);
     const kept = new Set(firstOfEachChannel(open).filter((item) => failed.has(item)));

@@ -14,7 +14,6 @@ from ._caller import Caller, Settings
 from ._commands import check_names, prepare, prepare_batch, split
 from ._error import ApiError, combine
 from ._group import Group
-from ._queue import LOST_S
 
 # A forked child can get the id of an ancestor that has ended, so this list has an entry for each fork.
 _forks: list[None] = []
@@ -24,7 +23,7 @@ if hasattr(os, "register_at_fork"):
 
 def plan(method: str, fields: Mapping[str, Any], deadline: float) -> list[Group]:
     if method != "batch":
-        return [Group([prepare(method, fields)], deadline, shared=method == "publish")]
+        return [Group([prepare(method, fields)], deadline)]
     check_names(method, fields, ["commands", "pipeline"])
     return [Group(part, deadline, bool(fields.get("pipeline"))) for part in split(prepare_batch(fields["commands"]))]
 
@@ -75,13 +74,11 @@ class Api(Client):
         """Calls any method by its name in the HTTP API."""
         caller, groups = self._begin(method, fields)
         try:
-            caller.reserve(groups)
-            for group in groups:
-                group.waiter = settled = threading.Event()
-                caller.run(group)
-                # A signal's handler could otherwise wait for ever, behind the call that it has interrupted.
-                if group.unsettled:
-                    settled.wait(group.deadline + LOST_S - monotonic())
+            for group in filter(lambda group: group.items, groups):
+                group.waiter = running = threading.Lock()
+                running.acquire()
+                caller.post(groups, [group])
+                running.acquire()
                 if group.ends_batch:
                     break
         finally:
@@ -156,14 +153,10 @@ class AsyncApi(Client):
     async def call(self, method: str, /, **fields: Any) -> Any:
         caller, groups = self._begin(method, fields)
         try:
-            caller.reserve(groups)
-            for group in groups:
+            for group in filter(lambda group: group.items, groups):
                 group.waiter = settled = asyncio.get_running_loop().create_future()
-                caller.open(group)
-                await asyncio.sleep(0)  # The calls of one turn of the loop share a batch.
-                caller.flush()
-                if group.unsettled:
-                    await settled
+                caller.post_soon(groups, group, settled.get_loop())
+                await settled
                 if group.ends_batch:
                     break
         finally:

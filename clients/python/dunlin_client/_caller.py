@@ -1,18 +1,22 @@
 """Takes a call from peer to peer, until it has an outcome or its time is up.
 
-A blocking call that need not wait does its own I/O, and other steps run in threads. The library has no event loop:
-under gevent, Django would take that for the application's own, and refuse every query.
+The application's thread only posts a call and waits, because a signal or a time limit can interrupt it anywhere.
+Short-lived threads do the rest. They have no event loop: under gevent, Django would take that for the application's
+own, and refuse every query.
 """
 
+import asyncio
 import math
 import random
 import re
 import ssl
 import threading
+import time
+from collections import deque
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
-from time import monotonic, sleep
+from time import monotonic
 
 from ._group import Failure, Group, wake
 from ._peer import PROBE_S, Exchange, Peer
@@ -58,44 +62,48 @@ class Caller:
         self._settings = settings
         self._slots = threading.Semaphore(REQUESTS_MAX)
         self._pool = Pool()
-        self._lock = threading.Lock()  # It guards the fields below, and is never held during I/O.
+        self._lock = threading.Lock()  # It guards the queue and its timer, and is never held during I/O.
         self._queue = Queue()
         self._has_timer = False
+        self._inbox: deque[tuple[list[Group], list[Group]]] = deque()
+        self._due_loops: set[asyncio.AbstractEventLoop] = set()
 
-    def reserve(self, groups: list[Group]) -> None:
-        with self._lock:
-            for group in groups:
-                self._queue.reserve(group)
+    def post(self, call: list[Group], opening: list[Group]) -> None:
+        """Opens some of the groups of a call. The first post of a call fixes its place in the order."""
+        self._inbox.append((call, opening))
+        start_thread(self._take_posts)
 
-    def open(self, group: Group) -> None:
-        """Call flush() next."""
-        with self._lock:
-            self._queue.open(group)
+    def post_soon(self, call: list[Group], opening: Group, loop: asyncio.AbstractEventLoop) -> None:
+        """The posts of one turn of the loop are taken together, so that they share a batch."""
+        self._inbox.append((call, [opening]))
+        if loop not in self._due_loops:
+            loop.call_soon(self._end_turn, loop)
+            self._due_loops.add(loop)
 
-    def run(self, group: Group) -> None:
-        """Opens the group, and sends it from this thread if it need not wait."""
-        with self._lock:
-            self._queue.open(group)
-            steps, due = self._queue.take_steps()
-        own = steps.pop() if steps and all(item.group is group for item in steps[-1].items) else None
-        self._start(steps, due)
-        if own:
-            self._run_step(own)
+    def _end_turn(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._due_loops.discard(loop)
+        start_thread(self._take_posts)
 
-    def abandon(self, groups: list[Group]) -> None:
+    def abandon(self, call: list[Group]) -> None:
         """An interrupted call stops retrying, and the rest of a batch gives up its places in the lanes."""
-        for group in groups:
-            group.abandoned = True
-        for group in groups:
-            if not group.opened:
-                self.open(group)
-        if any(group.unsettled for group in groups):
-            self.flush()
+        if rest := [group for group in call if group.unsettled]:
+            for group in rest:
+                group.abandoned = True
+            self.post(call, rest)
 
-    def flush(self) -> None:
+    def _take_posts(self) -> None:
         with self._lock:
+            while self._inbox:
+                call, opening = self._inbox.popleft()
+                for group in () if call[0].reserved else call:
+                    self._queue.reserve(group)
+                for group in opening:
+                    if not group.opened:
+                        self._queue.open(group)
             steps, due = self._queue.take_steps()
-        self._start(steps, due)
+        self._start(steps[1:], due)
+        if steps:
+            self._pool.run(partial(self._run_step, steps[0]), here=True)
 
     def _start(self, steps: list[Step], due: float | None) -> None:
         for step in steps:
@@ -109,7 +117,7 @@ class Caller:
 
     def _flush_when_due(self, due: float | None) -> None:
         while due is not None:
-            sleep(max(0, min(due - monotonic(), HOLD_S)))
+            time.sleep(max(0, min(due - monotonic(), HOLD_S)))
             with self._lock:
                 steps, due = self._queue.take_steps()
                 self._has_timer = due is not None
@@ -174,14 +182,14 @@ class Caller:
             if step.items:
                 pause = min(PAUSE_S * 2**rounds, PAUSE_S_MAX) * random.SystemRandom().uniform(0.5, 1)
                 self._release(step, pause + PAUSE_S)
-                sleep(pause if step.items else 0)
+                time.sleep(pause if step.items else 0)
             rounds += 1
 
     def _run_step(self, step: Step) -> None:
         try:
             self._run_rounds(step)
         except BaseException as error:
-            # The lanes must go on, whether the cause is KeyboardInterrupt, a task's time limit or a lack of memory.
+            # The lanes must go on, even after a lack of memory.
             step.fail("this process", Failure(type(error).__name__, temporary=True, unknown=True))
             self._release(step, math.inf)
             raise

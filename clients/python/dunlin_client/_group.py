@@ -4,7 +4,7 @@ An item is a command, or one channel of a broadcast. Once an attempt may have ru
 """
 
 import asyncio
-import threading
+from _thread import LockType
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -35,33 +35,37 @@ class Item:
     failure: Failure | None = NOT_SENT
     result: object = None
     state: Literal["waiting", "ready", "taken", "settled"] = "waiting"  # The queue sets it.
+    shared: bool = False  # Its present step sends it as a publish that may share a batch with other calls.
+    queued: bool = False  # It belongs to a broadcast, and has had to wait for its channel.
     alone: bool = False  # A batch with it was rejected as a whole.
 
     def outcome(self) -> object:
         if self.failure is None:
             return self.result
-        outcome: Outcome = "unknown" if self.unknown or self.state == "taken" else "refused"
+        outcome: Outcome = "unknown" if self.unknown else "refused"
         key = self.command.key
         subject = self.command.method + (f' for "{self.channel}"' if self.channel else "")
-        advice = f"; repeat it only with idempotency_key {key}" if outcome == "unknown" and key else ""
+        advice = f"; repeat it only with idempotency_key {key}" if self.unknown and key else ""
         message = f"{subject} {OUTCOMES[outcome]}: {self.failure.reason}{advice}"
         return ApiError(message, outcome, self.failure.code, self.failure.status, key, self.channel)
 
 
 class Group:
-    def __init__(self, commands: list[Command], deadline: float, pipeline: bool = False, shared: bool = False) -> None:
-        """All `commands` have the same method. A `shared` group may join other calls in a batch."""
+    def __init__(self, commands: list[Command], deadline: float, pipeline: bool = False) -> None:
+        """All `commands` have the same method."""
         self._key = commands[0].key
         self.method = commands[0].method
         self.ordered = self.method in ("publish", "broadcast")
         self.deadline = deadline
         self.pipeline = pipeline
-        self.shared = shared
+        # The batches that calls share are pipelined, which a batch of several commands must have asked for.
+        self.shared = self.method == "publish" and (len(commands) == 1 or pipeline)
         self.items = [Item(self, command, channel) for command in commands for channel in command.channels]
         self.unsettled = len(self.items)
+        self.reserved = False
         self.opened = False  # The call's earlier groups have ended.
         self.abandoned = False  # Its caller waits no longer, so it gets no further attempt.
-        self.waiter: threading.Event | asyncio.Future[None] | None = None
+        self.waiter: LockType | asyncio.Future[None] | None = None  # The lock is held until the group has ended.
 
     @property
     def ends_batch(self) -> bool:
@@ -89,8 +93,8 @@ def wake(groups: list[Group]) -> None:
     for group in groups:
         if isinstance(group.waiter, asyncio.Future):
             loops.setdefault(group.waiter.get_loop(), []).append(group.waiter)
-        elif group.waiter:
-            group.waiter.set()
+        elif group.waiter is not None:
+            group.waiter.release()
     for loop, futures in loops.items():
         with suppress(RuntimeError):  # The loop is closed.
             loop.call_soon_threadsafe(_resolve, futures)

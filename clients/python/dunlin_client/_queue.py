@@ -3,6 +3,7 @@
 (1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
 (2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
     Kafka topic shares no request with other channels. Any other group has a line of its own.
+    A broadcast that waits for a few channels sends to them as plain publishes.
 (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
 """
 
@@ -16,15 +17,17 @@ from ._step import Step
 
 HOLD_S = 0.02  # It counts for each running step of the line, so that slow requests cannot take all connections.
 BATCH_BYTES_MAX = 256 << 10
+ITEM_BYTES = 32  # This covers what a batch adds to a command.
 NO_BATCHES_S = 30
-# A step releases each item at its deadline, unless a signal's exception has hit its thread between two statements.
-LOST_S = 1
+STEADY_COUNT = 32
+QUEUED_CHANNELS_MAX = 4  # A broadcast to more busy channels is cheaper than a publish to each.
 
 
 @dataclass(slots=True)
 class Lane:
     items: deque[Item] = field(default_factory=deque)
     depth: int = GROUP_COMMANDS_MAX  # This limits its items in one step, so that a run of refusals costs little.
+    streak: int = 0  # This counts its successes since its last failure.
 
 
 @dataclass(eq=False)
@@ -49,9 +52,15 @@ class Queue:
         self._changed: dict[Line, None] = {}
         self._batches_work = False
         self._no_batches_until = 0.0
+        self._bytes_max = BATCH_BYTES_MAX
+        self._may_publish = True
 
     def reserve(self, group: Group) -> None:
         """Fixes the order of the group's publishes. The group must be opened later, even if it is abandoned."""
+        group.reserved = True
+        busy = [item for item in group.items if item.channel in self._lanes] if group.method == "broadcast" else []
+        for item in busy:
+            item.queued = len(busy) <= QUEUED_CHANNELS_MAX
         for item in group.items if group.ordered else ():
             if item.channel not in self._lanes:
                 self._lanes[item.channel] = Lane()
@@ -61,24 +70,27 @@ class Queue:
         group.opened = True
         self._advance(group.items)
 
-    def _first_of_lane(self, channel: str | None, lost_before: float) -> Item | None:
+    def _first_of_lane(self, channel: str | None) -> Item | None:
         items = lane.items if (lane := self._lanes.get(channel)) else None
-        while items and (
-            items[0].state == "settled" or (items[0].state == "taken" and items[0].group.deadline < lost_before)
-        ):
+        while items and items[0].state == "settled":
             items.popleft()
         if not items:
             self._lanes.pop(channel, None)
         return items[0] if items else None
 
+    def _is_shared(self, item: Item) -> bool:
+        return item.group.shared or (item.queued and self._may_publish)
+
+    def _may_join(self, item: Item) -> bool:
+        return self._is_shared(item) and item.group.opened and not item.alone
+
     def _advance(self, items: list[Item]) -> None:
         """Puts the first item of each item's lane into its line, unless it is there or in a step."""
-        lost_before = monotonic() - LOST_S
         for item in items:
-            first = self._first_of_lane(item.channel, lost_before) if item.group.ordered else item
+            first = self._first_of_lane(item.channel) if item.group.ordered else item
             if first is None or first.state != "waiting" or not first.group.opened:
                 continue
-            key = namespace_of(first.channel) if first.group.shared else first.group
+            key = namespace_of(first.channel) if self._is_shared(first) else first.group
             line = self._lines.get(key) or self._lines.setdefault(key, Line(key))
             first.state = "ready"
             line.ready.append(first)
@@ -88,16 +100,16 @@ class Queue:
         """Takes publishes from the first lanes of the line, as many as fit into a batch."""
         items: list[Item] = []
         size = 0
-        while line.ready and not line.ready[0].alone:
+        while line.ready and self._may_join(line.ready[0]):
             lane = self._lanes[line.ready[0].channel]
             end = len(items) + lane.depth
             for item in lane.items:
                 if item.state == "settled":
                     continue
-                if not item.group.shared or item.alone or len(items) == end:
+                if not self._may_join(item) or len(items) == end:
                     break
-                size += len(item.command.body)
-                if len(items) == GROUP_COMMANDS_MAX or (items and size > BATCH_BYTES_MAX):
+                size += len(item.command.body) + (4 * len(item.channel or "") if item.queued else 0) + ITEM_BYTES
+                if len(items) == GROUP_COMMANDS_MAX or (items and size > self._bytes_max):
                     return items
                 items.append(item)
                 if item.state == "ready":
@@ -106,11 +118,12 @@ class Queue:
 
     def _take_step(self, line: Line, now: float) -> Step:
         first = line.ready[0]
-        joins = first.group.shared and not first.alone and now >= self._no_batches_until
-        count = 1 if first.group.shared else len(line.ready)
-        step = Step(self._take_batch(line) if joins else [line.ready.popleft() for _ in range(count)])
-        for item in step.items:
-            item.state = "taken"
+        joins = self._may_join(first) and now >= self._no_batches_until
+        count = len(line.ready) if line.key is first.group else 1
+        items = self._take_batch(line) if joins else [line.ready.popleft() for _ in range(count)]
+        for item in items:
+            item.state, item.shared = "taken", joins
+        step = Step(items, {it.channel for it in items if joins and self._lanes[it.channel].streak >= STEADY_COUNT})
         self._line_of[step] = line
         line.running += 1
         if joins:
@@ -142,8 +155,13 @@ class Queue:
         for item in returned:
             item.state = "waiting"
         for item in ended + returned:
-            if item.group.shared and (lane := self._lanes.get(item.channel)):
+            if item.shared and (lane := self._lanes.get(item.channel)):
                 lane.depth = lane.depth + 1 if item.state == "settled" else 2
+                if item.state == "settled":
+                    lane.streak = lane.streak + 1 if item.failure is None and step.attempts == 1 else 0
+        self._may_publish &= step.may_publish
+        if step.batches == "are too large":
+            self._bytes_max = min(self._bytes_max, step.size // 2)
         self._advance(ended + returned)
         self._batches_work |= step.batches == "work"
         if step.batches == "are blocked":

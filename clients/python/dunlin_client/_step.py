@@ -11,6 +11,7 @@ from ._group import Failure, Item
 from ._peer import Peer
 
 UNAVAILABLE = 100
+DENIED = 103
 OVERLOADED = 111
 OUTCOME_UNKNOWN = 1000
 HALTED = 1001
@@ -64,45 +65,71 @@ def first_of_each_channel(items: list[Item]) -> list[Item]:
     return list(firsts.values())
 
 
+def encode_item(item: Item) -> bytes:
+    """A shared step sends one channel of a broadcast as a publish."""
+    if item.command.method == "broadcast":
+        return b'{"channel":%b,%b' % (encode(item.channel), item.command.body[1:])
+    return item.command.encode_attempt()
+
+
 class Step:
-    def __init__(self, items: list[Item]) -> None:
-        """The `items` belong to one group, or all to shared groups."""
+    def __init__(self, items: list[Item], steady: set[str | None]) -> None:
+        """The `items` belong to one group, or are all shared. A `steady` channel's burst has had no failure lately."""
         self.items = items
-        self._group = items[0].group
+        self._steady = steady
+        self._shared = items[0].shared
+        self._pipeline = self._shared or items[0].group.pipeline
         self._sent: list[Item] = []
         self._returned: set[Item] = set()
-        self.method = self.path = self._group.method
+        self.method = self.path = "publish" if self._shared else items[0].group.method
         self.repeatable = self.method in REPEATABLE
         self.attempts = 0
+        self.size = 0  # This is the size of the last request.
         # This is what the attempts have shown about shared batches.
-        self.batches: Literal["work", "fail", "are blocked"] | None = None
+        self.batches: Literal["work", "fail", "are blocked", "are too large"] | None = None
+        self.may_publish = True  # It is False if a key or a proxy has allowed only broadcasts.
 
     def left(self) -> float:
         """Gives the time until the first deadline."""
         return min(item.group.deadline for item in self.items) - monotonic()
 
+    def _choose(self, peer: Peer) -> list[Item]:
+        """A peer that does not halt lets a publish overtake one that it refuses, which then has to fail.
+
+        So a channel's publishes overlap there only while its burst is steady, and would otherwise take too long.
+        """
+        if not self._shared or peer.halts:
+            return self.items
+        firsts = set(first_of_each_channel(self.items))
+        return [item for item in self.items if item in firsts or (not self.attempts and item.channel in self._steady)]
+
     def request(self, peer: Peer) -> bytes:
         """Sets `path`, and gives the body."""
-        shared = self._group.shared
-        # A peer that does not halt would let a channel's second publish overtake a first one that it refuses.
-        items = self._sent = first_of_each_channel(self.items) if shared and not peer.halts else self.items
+        items = self._sent = self._choose(peer)
         self.attempts += 1
         self.path = "batch" if self.method != "broadcast" and len(self.items) > 1 else self.method
         if self.path == "broadcast":
             return b'{"channels":%b,%b' % (encode([item.channel for item in items]), items[0].command.body[1:])
         if self.path != "batch":
-            return items[0].command.encode_attempt()
-        method, halt = self.method.encode(), b'"halt":true,' if shared else b""
-        commands = b",".join([b'{"%b":%b}' % (method, item.command.encode_attempt()) for item in items])
-        return b'{"pipeline":%b,%b"commands":[%b]}' % (encode(self._group.pipeline or shared), halt, commands)
+            return encode_item(items[0])
+        method, halt = self.method.encode(), b'"halt":true,' if self._shared else b""
+        commands = b",".join([b'{"%b":%b}' % (method, encode_item(item)) for item in items])
+        body = b'{"pipeline":%b,%b"commands":[%b]}' % (encode(self._pipeline), halt, commands)
+        self.size = len(body)
+        return body
 
     @property
     def _is_shared_batch(self) -> bool:
-        return self._group.shared and self.path == "batch"
+        return self._shared and self.path == "batch"
 
     def _fail_items(self, where: str, failure: Failure, items: list[Item]) -> None:
         failure = replace(failure, reason=f"{where}: {failure.reason}")
+        is_denied = self._shared and not failure.temporary and (failure.code == DENIED or failure.status)
         for item in items:
+            if is_denied and item.group.method == "broadcast":
+                self.may_publish = False
+                self._returned.add(item)
+                continue
             item.unknown |= failure.unknown
             item.open = failure.temporary and (self.repeatable or not item.unknown)
             # A peer's error code explains more than another peer's silence.
@@ -112,9 +139,9 @@ class Step:
     def fail(self, where: str, failure: Failure) -> None:
         """The request has failed as a whole."""
         if self._is_shared_batch and not failure.temporary:
-            # One message can cause 400 or 413. Any other refusal probably comes from a proxy that passes no batch.
-            if failure.status not in (400, 413):
-                self.batches = "are blocked"
+            # One message can cause 400. Any other refusal probably comes from a proxy that passes only /api/publish.
+            if failure.status != 400:
+                self.batches = "are too large" if failure.status == 413 else "are blocked"
             self.split()
             return
         if self._is_shared_batch and failure.unknown:
@@ -122,10 +149,10 @@ class Step:
         self._fail_items(where, failure, self._sent if failure.unknown else self.items)
 
     def split(self) -> None:
-        """Gives up the batch, so that each publish gets a request of its own."""
+        """Gives up the batch, so that its publishes go in smaller ones, or each alone."""
         self._returned.update(self.items)
         for item in self.items:
-            item.alone = True
+            item.alone = self.batches != "are too large"
 
     def receive(self, peer: Peer, status: int, text: str) -> bool:
         """Gives False if the response is not the API's reply."""
@@ -150,17 +177,17 @@ class Step:
         if self._is_shared_batch:
             self.batches = "work"
             peer.halts = member(body, "halt") is True
-            self._keep_only(failed)
+            self._keep_only(failed, peer.halts)
         return isinstance(body, dict)
 
-    def _keep_only(self, failed: set[Item]) -> None:
+    def _keep_only(self, failed: set[Item], halts: bool) -> None:
         """Only a channel's first open publish is retried here, if it has failed. The others return to the queue."""
         published: set[str | None] = set()
         for item in reversed(self.items):
             if item.failure is None:
                 published.add(item.channel)
-            elif item.channel in published and not item.unknown:
-                # Kafka can take a publish after it has refused an earlier one, whose retry would then break the order.
+            elif item.channel in published and item in failed and not (halts and item.unknown):
+                # Kafka or an older peer can take a publish after an earlier one has failed. A retry would reorder them.
                 item.open = False
         still_open = [item for item in self.items if item.open]
         self._returned.update(set(still_open) - failed.intersection(first_of_each_channel(still_open)))

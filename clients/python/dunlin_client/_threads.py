@@ -3,6 +3,7 @@
 The standard pool delays the program's exit, and refuses work once the main thread has ended.
 """
 
+import _thread
 import threading
 import traceback
 from collections import deque
@@ -12,8 +13,9 @@ THREADS_MAX = 256
 
 
 def start_thread(job: Callable[[], object]) -> None:
+    """Unlike Thread.start(), this takes no lock and does not wait, so it is safe in a signal's handler."""
     try:
-        threading.Thread(target=job, name="dunlin", daemon=True).start()
+        _thread.start_new_thread(job, ())
     except RuntimeError:  # Python starts no thread while it exits, yet an atexit handler may publish.
         job()
 
@@ -24,13 +26,17 @@ class Pool:
         self._jobs: deque[Callable[[], None]] = deque()
         self._count = 0
 
-    def run(self, job: Callable[[], None]) -> None:
+    def run(self, job: Callable[[], None], here: bool = False) -> None:
+        """With `here`, the present thread joins the pool instead of a new one."""
         with self._lock:
             self._jobs.append(job)
             if self._count == THREADS_MAX:
                 return
             self._count += 1
-        start_thread(self._work)
+        if here:
+            self._work()
+        else:
+            start_thread(self._work)
 
     def _work(self) -> None:
         while True:

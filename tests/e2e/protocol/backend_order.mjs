@@ -7,8 +7,9 @@ import { startCluster, story } from '../lib/peers.mjs';
 import { sleep, until } from '../lib/wait.mjs';
 
 const PUBLISH_KEY = 'a-key-that-may-only-publish';
+const BROADCAST_KEY = 'a-key-that-may-only-broadcast';
 const config = `
-api: {key: ${KEY}, keys: {sender: ${PUBLISH_KEY}}, scopes: {sender: publish}}
+api: {key: ${KEY}, keys: {sender: ${PUBLISH_KEY}, caster: ${BROADCAST_KEY}}, scopes: {sender: publish, caster: broadcast}}
 namespaces:
   - {name: "", history_size: 100000, history_ttl: 1h}
   - {name: other, history_size: 100, history_ttl: 1h}
@@ -55,6 +56,31 @@ const CASES = {
     release();
     assert.deepEqual((await results).map(({ offset }) => offset - 1), range(500));
     assert.ok(proxy.requests.length < 60, `${proxy.requests.length} requests`);
+  },
+  async broadcastsAndBatchesShareRequests(api, proxy, a, b) {
+    const calls = range(300).map((n) => (n % 2 ? ['broadcast', [[a, b], n]] : ['batch', [[publish(a, n)]]]));
+    await Promise.all(calls.map((call) => api.start(...call)));
+    assert.deepEqual([await stored(a), await stored(b)], [range(300), range(300).filter((n) => n % 2)]);
+    assert.ok(proxy.requests.length < 150, `${proxy.requests.length} requests`);
+  },
+  async proxyTakesOnlySmallBodies(api, proxy, a) {
+    always(proxy, ({ body, forward, res }) => (JSON.stringify(body).length > 4000 ? Object.assign(res, { statusCode: 413 }) && 'a page' : forward()));
+    await burst(api, a, 300);
+    assert.deepEqual(await stored(a), range(300));
+    assert.ok(proxy.requests.length < 150, `${proxy.requests.length} requests`);
+  },
+  async longBurstOverlapsAtOlderPeer(api, proxy, a) {
+    let refused;
+    always(proxy, async ({ body: { commands }, forward }) => {
+      if (!commands) return forward();
+      if (refused || commands.length === 1) return { replies: (await forward({ commands })).replies };
+      refused = commands[0].publish;
+      return { replies: [refusal(111), ...(await forward({ commands: commands.slice(1) })).replies] };
+    });
+    const outcomes = await Promise.all(range(300).map((n) => api.start('publish', [a, n]).then(() => 'done', ({ outcome }) => outcome)));
+    assert.deepEqual(outcomes, range(300).map((n) => (n === refused.data ? 'refused' : 'done')));
+    assert.deepEqual(await stored(a), range(300).filter((n) => n !== refused.data));
+    assert.ok(proxy.requests.length < 150, `${proxy.requests.length} requests`);
   },
   async eachCallHasItsOwnError(api, proxy, a) {
     const calls = range(30).map((n) => api.start('publish', [a, n % 3 === 1 ? 'x'.repeat(70_000) : n]).then(() => 0, ({ code }) => code));
@@ -118,10 +144,12 @@ story('calls that nobody awaits', () =>
     await check(await create(proxy.urls), proxy, `${name}-${title}-a`, `${name}-${title}-b`);
   }))));
 
-story('a key that may only publish, and calls whose time runs out in the queue', () =>
+story('keys that may only publish or broadcast, and calls whose time runs out in the queue', () =>
   eachLibrary(async ({ name, create }) => {
     await burst(await create(peers[0].url, { apiKey: PUBLISH_KEY }), `${name}-scoped`, 50);
-    assert.equal((await stored(`${name}-scoped`)).length, 50);
+    const caster = await create(peers[0].url, { apiKey: BROADCAST_KEY });
+    await Promise.all(range(50).map((n) => caster.start('broadcast', [[`${name}-scoped`], n])));
+    assert.equal((await stored(`${name}-scoped`)).length, 100);
     const proxy = await faultyProxy([peers[0]]);
     always(proxy, () => refusal(111));
     const api = await create(proxy.urls, { timeout: 300 });

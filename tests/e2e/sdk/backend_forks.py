@@ -1,6 +1,7 @@
 """Shares one client between threads and forked processes, as a web server does. Arguments: URL and API key."""
 
 import os
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -22,3 +23,15 @@ with ThreadPoolExecutor(4) as pool:
 if child:
     assert os.waitpid(child, 0)[1] == 0
     publish(-2)
+
+    # A signal's handler publishes to the channel of the call that it has interrupted.
+    handled: list[object] = []
+
+    def handle(*_: object) -> None:
+        handled.append(api.publish("signals", "handler"))
+        signal.setitimer(signal.ITIMER_REAL, 0.001 if len(handled) < 100 else 0)
+
+    signal.signal(signal.SIGALRM, handle)
+    signal.setitimer(signal.ITIMER_REAL, 0.001)
+    while len(handled) < 100:
+        api.publish("signals", "main")

@@ -15,6 +15,12 @@ api = Api(sys.argv[1], api_key=sys.argv[2])
 calls = [gevent.spawn(api.publish, "greenlets", number) for number in range(200)]
 assert [call.get()["offset"] for call in calls] == list(range(1, 201))
 
+# A time limit can interrupt a call anywhere, which must cost the client nothing.
+for number in range(200):
+    with gevent.Timeout(number / 100_000, False):
+        api.broadcast(["limited", f"limited-{number % 3}"], number)
+api.publish("limited", "still works")
+
 # Django refuses its queries while an event loop runs in their thread.
 try:
     asyncio.get_running_loop()
