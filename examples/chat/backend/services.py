@@ -13,7 +13,8 @@ PEERS = os.environ.get("CHAT_PEERS", "http://127.0.0.1:8000,http://127.0.0.1:800
 PEER_SOCKETS = [url.replace("http", "ws", 1) for url in PEERS]
 TOKEN_SECRET = os.environ["DUNLIN_TOKEN_HMAC_SECRET"]
 
-api = Api(PEERS, api_key=os.environ["DUNLIN_API_KEY"], timeout=5)
+# For about 10 s after a peer's death, a logout is repeated to catch that peer's clients, so it needs this long.
+api = Api(PEERS, api_key=os.environ["DUNLIN_API_KEY"], timeout=15)
 
 
 @contextmanager

@@ -58,7 +58,7 @@ function visitor() {
 
 async function fill(page, selector, text) {
   await page.send('Page.bringToFront');
-  await until(`${selector} is there`, 30_000, async () => (await page.count(`form[aria-busy=false] ${selector}`)) > 0);
+  await until(`${selector} is there`, 30_000, async () => (await page.count(`form:not([aria-busy=true]) ${selector}`)) > 0);
   await page.type(selector, text);
 }
 
@@ -124,6 +124,17 @@ async function meet(ann, bob) {
   await picture(ann, 'narrow', { width: 375, height: 640, scheme: 'dark' });
   assert.doesNotMatch(await bob.text('.typing'), /bob/);
   await becomes(() => ann.text('.typing'), '');
+  // No response can arrive between these two, and the first must not stay in the field.
+  await ann.send('Runtime.evaluate', { expression: `{
+    const real = fetch, held = new Promise((resolve) => (window.release = resolve));
+    window.fetch = (...args) => held.then(() => real(...args));
+  }` });
+  for (const text of ['first', 'second line']) {
+    await submit(ann, say, text);
+    all.push(text);
+  }
+  await ann.send('Runtime.evaluate', { expression: 'release()' });
+  await becomes(() => texts(bob), all);
   await cySays('<b>not bold</b>');
   await becomes(() => texts(bob), all);
 }
