@@ -5,7 +5,7 @@ import { ApiError, combine } from './error.js';
 const NOT_SENT = { reason: 'it was not sent, because an earlier command failed or the time was up' };
 
 /** @typedef {import('./commands.js').Command} Command */
-/** @typedef {{ reason: string, temporary?: boolean, unknown?: boolean, code?: number, status?: number }} Failure */
+/** @typedef {{ reason: string, temporary?: boolean, unknown?: boolean, partial?: boolean, code?: number, status?: number }} Failure */
 /**
  * @typedef {object} Item
  * @property {Group} group

@@ -22,6 +22,9 @@ const ADVICE = {
 /** @param {unknown} value @returns {boolean} */
 const isObject = (value) => typeof value === 'object' && value !== null;
 
+/** @param {Failure} [failure] */
+const isReply = (failure) => Boolean(failure?.code || failure?.partial);
+
 /** @param {string} text */
 function parseJson(text) {
   try {
@@ -122,8 +125,8 @@ export class Step {
     }
     item.unknown ||= Boolean(failure.unknown);
     item.open = Boolean(failure.temporary) && (this.repeatable || !item.unknown);
-    // A peer's error code explains more than another peer's silence.
-    if (!(item.open && item.failure?.code && !failure.code)) item.failure = { ...failure, reason: `${where}: ${failure.reason}` };
+    // A peer's reply explains more than another peer's silence.
+    if (!(item.open && isReply(item.failure) && !isReply(failure))) item.failure = { ...failure, reason: `${where}: ${failure.reason}` };
   }
 
   /** The request has failed as a whole. @param {string} where @param {Failure} failure */
@@ -168,7 +171,7 @@ export class Step {
       if (Number.isInteger(error?.code)) this.#failItem(peer.label, this.#apiFailure(error), item);
       else if (!isObject(result)) this.#failItem(peer.label, httpFailure(status, ''), item);
       else if (result.partial && CONTROLS.includes(method))
-        this.#failItem(peer.label, { reason: 'a peer that may have clients did not reply', temporary: true, unknown: true }, item);
+        this.#failItem(peer.label, { reason: 'a peer that may have clients did not reply', temporary: true, unknown: true, partial: true }, item);
       else Object.assign(item, { result, open: false, failure: undefined });
       if (item.open) failed.add(item);
     });

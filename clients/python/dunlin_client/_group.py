@@ -20,6 +20,11 @@ class Failure:
     unknown: bool = False
     code: int | None = None
     status: int | None = None
+    partial: bool = False
+
+    @property
+    def is_reply(self) -> bool:
+        return bool(self.code or self.partial)
 
 
 NOT_SENT = Failure("it was not sent, because an earlier command failed or the time was up")

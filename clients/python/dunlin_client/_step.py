@@ -21,7 +21,7 @@ ADVICE = {
     404: "check the method, and the server's port and path",
     413: "the request is too large",
 }
-PARTIAL = Failure("a peer that may have clients did not reply", temporary=True, unknown=True)
+PARTIAL = Failure("a peer that may have clients did not reply", temporary=True, unknown=True, partial=True)
 
 
 def member(value: object, *names: str) -> Any:
@@ -132,8 +132,8 @@ class Step:
                 continue
             item.unknown |= failure.unknown
             item.open = failure.temporary and (self.repeatable or not item.unknown)
-            # A peer's error code explains more than another peer's silence.
-            if failure.code or not (item.open and item.failure and item.failure.code):
+            # A peer's reply explains more than another peer's silence.
+            if failure.is_reply or not (item.open and item.failure and item.failure.is_reply):
                 item.failure = failure
 
     def fail(self, where: str, failure: Failure) -> None:

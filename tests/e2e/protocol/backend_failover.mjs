@@ -110,6 +110,17 @@ story('a call ends at its deadline, and is unknown only if it was sent', () =>
     await assert.rejects(silent('rpc', ['charge', {}]), { outcome: 'refused' });
   }));
 
+story("a partial result explains a failure better than a dead peer's silence", () =>
+  eachLibrary(async ({ create }) => {
+    const proxy = await faultyProxy([peers[0]]);
+    const api = await create(proxy.urls, { timeout: 500 });
+    await until('the error names the partial result', 20_000, async () => {
+      proxy.faults = [() => ({ result: { num_clients: 1, partial: true } }), ...Array(20).fill(({ res }) => void res.destroy())];
+      const { message } = await failureOf(api('disconnect', [], { user: 42 }));
+      return proxy.faults.length < 20 && /may have clients/.test(message);
+    });
+  }));
+
 /** All libraries begin at @victim, because only its name has an address at first. They publish while @fault happens. */
 async function publishThrough(title, victim, fault) {
   await setAddresses(`${title}.test`, []);
