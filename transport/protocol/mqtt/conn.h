@@ -63,6 +63,7 @@ struct mqtt_work {
     uint64_t full_ms; /* when it was first full after the last acknowledgement; 0: it was not */
     uint32_t window_count;
     bool is_stalled;
+    bool was_large; /* it has held more than MQTT_WINDOW_MIN since it was last empty */
 };
 
 struct mqtt_conn {
@@ -84,9 +85,10 @@ struct mqtt_conn {
     uint32_t saves;                     /* its uncommitted saves that say that no values are owed */
     uint16_t keep_alive_s, window_max, sub_count;
     uint16_t window_limit, acks, acks_s; /* see window.c */
-    uint16_t unanswered;                 /* requests to the cluster */
-    uint8_t version;                     /* enum mqtt_version; 0 until its CONNECT has named one */
-    uint8_t state;                       /* enum mqtt_state */
+    uint16_t window_need, delay, least_delay;
+    uint16_t unanswered; /* requests to the cluster */
+    uint8_t version;     /* enum mqtt_version; 0 until its CONNECT has named one */
+    uint8_t state;       /* enum mqtt_state */
     bool over_ws : 1, wants_problems : 1;
     bool is_assigned : 1; /* the server has chosen its client id */
     bool waits : 1;       /* its next packet cannot run yet */
@@ -96,6 +98,7 @@ struct mqtt_conn {
     bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */
     bool has_new_expiry : 1;                  /* from its DISCONNECT */
     bool was_stalled : 1;                     /* its last acknowledgement ended a stall */
+    bool needs_batches : 1;                   /* its window has grown in a stall */
     bool doubts_unreleased : 1; /* those of its resumed session come from before a new epoch */
     bool awaits_session : 1, is_resumed : 1; /* see connect.c */
 };
@@ -108,7 +111,9 @@ static inline struct mqtt_conn *mqtt_conn(const struct session *s)
 static inline uint32_t mqtt_window_size(const struct mqtt_conn *c)
 {
     if (c->window_max < MQTT_WINDOW_MAX) return c->window_max;
-    return c->window_limit > MQTT_WINDOW_MIN ? c->window_limit : MQTT_WINDOW_MIN;
+    bool needs_less = !c->needs_batches && c->window_need < c->window_limit;
+    uint32_t size = needs_less ? c->window_need : c->window_limit;
+    return size > MQTT_WINDOW_MIN ? size : MQTT_WINDOW_MIN;
 }
 
 static inline bool mqtt_window_has_room(const struct mqtt_conn *c)

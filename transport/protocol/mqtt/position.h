@@ -93,7 +93,9 @@ struct mqtt_sent {
     struct mqtt_position *position; /* may be NULL */
     struct session_delivery delivery;
     uint64_t before; /* the position from which it would be sent again */
-    uint8_t awaits;  /* enum mqtt_type */
+    uint32_t sent_ms;
+    uint16_t window_size; /* when it was sent */
+    uint8_t awaits;       /* enum mqtt_type */
 };
 
 static inline struct dun_slice mqtt_sub_filter(const struct mqtt_sub *ms)

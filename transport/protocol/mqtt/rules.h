@@ -19,6 +19,8 @@ enum mqtt_mutation {
     MUTATION_WINDOW_OUTLASTS_PAUSE,
     MUTATION_WINDOW_IGNORES_KEEP_ALIVE,
     MUTATION_STALL_FORGOTTEN,
+    MUTATION_WINDOW_IGNORES_DELAY,
+    MUTATION_WINDOW_GROWS_UNUSED,
     MQTT_MUTATION_END
 };
 
@@ -98,6 +100,18 @@ static inline bool rules_window_fits_keep_alive(bool is_short)
 static inline bool rules_stalled_member_gives_way(bool was_stalled)
 {
     return was_stalled && !DUN_MUTATE(MUTATION_STALL_FORGOTTEN);
+}
+
+/* A quick client may turn slow at any time, so it gets no more than keeps it busy. */
+static inline bool rules_window_follows_delay(void)
+{
+    return !DUN_MUTATE(MUTATION_WINDOW_IGNORES_DELAY);
+}
+
+/* A trickle of messages has the least delay with any window, so it says nothing about a larger one. */
+static inline bool rules_window_grows_when_full(bool holds_back)
+{
+    return holds_back || DUN_MUTATE(MUTATION_WINDOW_GROWS_UNUSED);
 }
 
 #endif

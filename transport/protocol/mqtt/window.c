@@ -8,6 +8,9 @@ enum {
     WORK_MAX_S = 4, /* the window holds at most so many seconds of work */
     GROWTH = 4,     /* it grows so many times in a stalled second */
     PATIENCE_MS = 1000,
+    /* A delay is the sum of about so many waits for an acknowledgement, each in milliseconds. */
+    DELAY_SAMPLES = 8,
+    DELAY_NOISE = DELAY_SAMPLES / 2, /* the clock cannot show less than half a millisecond */
     /* The next identifiers may belong to messages that are yet to be repeated. This stride reaches all. */
     ID_STRIDE = 25033
 };
@@ -34,10 +37,12 @@ struct mqtt_sent *mqtt_window_add(struct mqtt_conn *c, uint16_t id, uint8_t qos)
         id = (uint16_t)((id - 1 + ID_STRIDE) % UINT16_MAX + 1);
     struct mqtt_sent *sent = dun_malloc(sizeof *sent);
     *sent = (struct mqtt_sent){.delivery.packet_id = id,
+                               .sent_ms = (uint32_t)c->session->hub->now_ms,
+                               .window_size = (uint16_t)mqtt_window_size(c),
                                .awaits = qos == 1 ? MQTT_PUBACK : MQTT_PUBREC};
     dun_map_insert(table_of(c), &sent->node, window_key(c, id));
     dun_list_append(&mqtt_work(c)->window, &sent->in_window);
-    c->work->window_count++;
+    if (++c->work->window_count > MQTT_WINDOW_MIN) c->work->was_large = true;
     return sent;
 }
 
@@ -76,6 +81,25 @@ static bool has_stalled(const struct mqtt_conn *c)
     return c->work->full_ms != 0 && c->session->hub->now_ms - c->work->full_ms >= PATIENCE_MS;
 }
 
+/* Messages that queue at the client delay their acknowledgements, while those on their way do not. So the window
+ * doubles in a round trip while the delay stays at its least, and settles where the delay has doubled. */
+static void measure_need(struct mqtt_conn *c, const struct mqtt_sent *sent)
+{
+    uint32_t wait_ms = (uint32_t)c->session->hub->now_ms - sent->sent_ms, size = sent->window_size;
+    if (wait_ms > WORK_MAX_S * 1000) wait_ms = WORK_MAX_S * 1000;
+    c->delay = (uint16_t)(c->delay * (DELAY_SAMPLES - 1U) / DELAY_SAMPLES + wait_ms);
+    /* The smallest window shows that the link or the client has become slower. */
+    if (c->delay < c->least_delay || size <= MQTT_WINDOW_MIN) c->least_delay = c->delay;
+    uint32_t need = 2 * size;
+    if (rules_window_follows_delay())
+        need = need * (c->least_delay + DELAY_NOISE) / (c->delay + DELAY_NOISE);
+    if (need < size / 2) need = size / 2; /* One hiccup must not cost many round trips. */
+    /* Nagle's algorithm holds the client's next acknowledgements back for 40 ms, unless this one gets a reply. */
+    if (need < c->work->window_count) need = c->work->window_count;
+    if (need < c->window_need || rules_window_grows_when_full(!dun_list_empty(&c->work->blocked)))
+        c->window_need = (uint16_t)need;
+}
+
 static void count_ack(struct mqtt_conn *c)
 {
     uint16_t now_s = (uint16_t)session_now_s(c->session->hub);
@@ -89,14 +113,22 @@ static void count_ack(struct mqtt_conn *c)
     if (work_s * c->acks > c->window_limit) set_limit(c, work_s * c->acks);
     c->was_stalled = has_stalled(c);
     c->work->full_ms = 0;
+    if (c->work->window_count != 0) return;
+    if (c->needs_batches && !c->work->was_large) {
+        c->needs_batches = false;
+        c->window_need = 0;
+    }
+    c->work->was_large = false;
 }
 
 bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
 {
     struct session *s = c->session;
     bool is_empty = c->work == NULL || c->work->window_count == 0;
-    if (rules_window_starts_again(is_empty && (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1))
-        c->window_limit = c->acks = 0;
+    if (rules_window_starts_again(is_empty && (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1)) {
+        c->window_limit = c->window_need = c->acks = 0;
+        c->needs_batches = false;
+    }
     if (mqtt_window_has_room(c)) return true;
     if (c->work->full_ms == 0) c->work->full_ms = s->hub->now_ms;
     if (mqtt_sub_is_shared(ms) && ms->position->blocked_ms == 0) {
@@ -138,7 +170,10 @@ bool mqtt_window_tick(struct mqtt_conn *c)
         goes_on |= ms->position->blocked_ms != 0 || mqtt_position_is_busy(ms->position);
     }
     if (!is_blocked || !has_stalled(c)) return goes_on;
-    if (!gives_way) set_limit(c, GROWTH * mqtt_window_size(c));
+    if (!gives_way) {
+        set_limit(c, GROWTH * mqtt_window_size(c));
+        c->needs_batches = true;
+    }
     mqtt_order_requeue(c, true);
     return true;
 }
@@ -149,6 +184,7 @@ static void take_last_ack(struct mqtt_conn *c, struct mqtt_sent *sent)
 {
     struct mqtt_position *p = sent->position;
     if (p != NULL) mqtt_position_acknowledged(sent);
+    measure_need(c, sent);
     remove_sent(c, sent);
     count_ack(c);
     if (c->work->is_stalled) mqtt_order_requeue(c, false);

@@ -1,9 +1,11 @@
 /* transport/protocol/mqtt/window.h: the deliveries that a client has not acknowledged.
  * (1) A packet identifier follows from the message's offset and the subscription's filter, so every peer
  *     chooses the same. If that one is in use, the message takes another.
- * (2) A PINGRESP cannot pass what was sent. So unless the client names a lower Receive Maximum, the window is
- *     what it acknowledges in a few seconds, and starts small again after a pause. Some clients acknowledge only
- *     large batches, so the window also grows while it is stalled: full, and without an acknowledgement for a second. */
+ * (2) A PINGRESP cannot pass what was sent. So unless the client names a lower Receive Maximum, the window is what
+ *     keeps it busy, and at most what it acknowledges in a few seconds. It starts small again after a pause.
+ * (3) Some clients acknowledge only large batches. So the window also grows while it is stalled: full, and without an
+ *     acknowledgement for a second. Only the seconds of work then limit it, until the client pauses or acknowledges
+ *     a small batch. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_WINDOW_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_WINDOW_H
 

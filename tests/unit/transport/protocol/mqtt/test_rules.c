@@ -20,20 +20,25 @@ static struct fx *f;
 static struct fx_client *clients[3];
 static size_t client_count;
 
-/* Does what the worker does, until nothing is left. Without @commits, the cluster decides nothing. */
+/* Does one turn of the worker, @ms later. Without @commits, the cluster decides nothing. */
+static void turn(uint64_t ms, bool commits)
+{
+    f->now_ms += ms;
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
+    hub_barriers(&f->hub);
+    if (commits) fx_commit(f);
+    hub_pace(&f->hub);
+    for (size_t i = 0; i < client_count; i++) {
+        if (clients[i]->s.held) session_resume(&clients[i]->s);
+        fx_pull(clients[i]);
+    }
+}
+
+/* Does so until nothing is left. */
 static void run(bool commits)
 {
-    for (int turn = 0; turn < 20; turn++) {
-        f->now_ms += 20;
-        fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
-        hub_barriers(&f->hub);
-        if (commits) fx_commit(f);
-        hub_pace(&f->hub);
-        for (size_t i = 0; i < client_count; i++) {
-            if (clients[i]->s.held) session_resume(&clients[i]->s);
-            fx_pull(clients[i]);
-        }
-    }
+    for (int i = 0; i < 20; i++)
+        turn(20, commits);
 }
 
 static void say(struct fx_client *c, const char *notation)
@@ -410,7 +415,7 @@ static void the_window_starts_small_again_after_a_pause(void **state)
 {
     (void)state;
     struct fx_client *c = subscribed_lamp();
-    assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
+    assert_int_equal(first_burst(c, 900), MQTT_WINDOW_MIN);
     assert_int_equal(first_burst(c, 200), 200);
     fx_time(f, 3000);
     assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
@@ -423,7 +428,67 @@ static void a_short_keep_alive_has_a_small_window(void **state)
     say(c, SUBSCRIBE);
     run(true);
     expect(c, "90 (0001 01)");
-    (void)first_burst(c, MQTT_WINDOW_MIN);
+    (void)first_burst(c, MQTT_WINDOW_MIN +
+                             1); /* It needs more, but has done only these in a second. */
+    assert_in_range(first_burst(c, 200), MQTT_WINDOW_MIN, MQTT_WINDOW_MIN + 1);
+}
+
+/* For @rounds, publishes @count messages, lets @ms pass, and acknowledges up to @count. Returns the most that were
+ * unacknowledged at a time. */
+static size_t work(struct fx_client *c, int rounds, int count, uint64_t ms)
+{
+    size_t most = 0;
+    for (int round = 0; round < rounds; round++) {
+        for (int i = 0; i < count; i++)
+            fx_publish(f, "@t:a", "1");
+        for (int i = 0; i < 20; i++)
+            turn(0, true);
+        size_t waiting = c->got.len / bytes_of("32 ('a' 0000 31)").len;
+        if (waiting > most) most = waiting;
+        turn(ms, true);
+        uint8_t payload;
+        for (size_t i = 0; i < waiting && i < (size_t)count; i++)
+            take_letter(c, &payload);
+    }
+    return most;
+}
+
+static void a_quick_client_gets_no_more_than_keeps_it_busy(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    for (int i = 0; i < 900; i++)
+        fx_publish(f, "@t:a", "1");
+    assert_in_range(work(c, 1500, 2, 1), MQTT_WINDOW_MIN, 5 * MQTT_WINDOW_MIN / 2);
+}
+
+static void a_trickle_leaves_the_window_small(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    (void)work(c, 100, 1, 1);
+    assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
+}
+
+static void a_distant_client_gets_a_large_window(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    (void)work(c, 100, 1, 1); /* Its link was quick at first. */
+    assert_in_range(work(c, 10, 500, 80), 500, MQTT_WINDOW_MAX);
+}
+
+static void a_stall_is_forgotten_after_a_small_batch(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscribed_lamp();
+    for (int i = 0; i < 200; i++)
+        fx_publish(f, "@t:a", "1");
+    run(true);
+    fx_time(f, 2000);
+    assert_in_range(first_burst(c, 0), 4 * MQTT_WINDOW_MIN, 200);
+    assert_int_equal(first_burst(c, 200), 200);
+    (void)work(c, 100, 1, 1);
     assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
 }
 
@@ -504,6 +569,11 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_short_keep_alive_has_a_small_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_member_that_has_stalled_takes_one_job_at_a_time, set_up,
                                     tear_down),
+    cmocka_unit_test_setup_teardown(a_quick_client_gets_no_more_than_keeps_it_busy, set_up,
+                                    tear_down),
+    cmocka_unit_test_setup_teardown(a_trickle_leaves_the_window_small, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_distant_client_gets_a_large_window, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_stall_is_forgotten_after_a_small_batch, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
                                     tear_down),
     cmocka_unit_test_setup_teardown(a_connection_may_close_while_an_unsubscribe_waits, set_up,
