@@ -31,8 +31,8 @@ export class Caller {
   #headers = { 'content-type': 'application/json' };
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
-  #queue = new Queue((step, release) => this.#runStep(step, release));
   #slots = new Slots(REQUESTS_MAX);
+  #queue;
   #peers;
   #timeout;
 
@@ -47,6 +47,7 @@ export class Caller {
     if (/\p{Cc}/u.test(key)) throw new TypeError('apiKey must be one line of text');
     if (key) this.#headers['x-api-key'] = Buffer.from(key).toString('latin1');
     this.#timeout = timeout;
+    this.#queue = new Queue((step, release) => this.#runStep(step, release), timeout);
     this.#peers = new Peers(servers, tls);
   }
 

@@ -11,6 +11,7 @@ const NOT_SENT = { reason: 'it was not sent, because an earlier command failed o
  * @property {Group} group
  * @property {Command} command
  * @property {string} [channel]
+ * @property {boolean} ordered It has a place in the lane of its channel.
  * @property {boolean} open Another attempt could still succeed.
  * @property {boolean} unknown An attempt may have run it.
  * @property {Failure} [failure]
@@ -19,7 +20,7 @@ const NOT_SENT = { reason: 'it was not sent, because an earlier command failed o
  * @property {Item} [next] The next publish to its channel.
  * @property {boolean} [shared] Its present step sends it as a publish that may share a batch with other calls.
  * @property {boolean} [queued] It belongs to a broadcast, and has had to wait for its channel.
- * @property {boolean} [alone] A batch with it was rejected as a whole.
+ * @property {boolean} [alone] It joins no batch: one with it was rejected as a whole, or it has left its lane.
  */
 
 export class Group {
@@ -35,14 +36,14 @@ export class Group {
   constructor(commands, deadline, pipeline) {
     this.#commands = commands;
     this.method = commands[0].method;
-    this.ordered = this.method === 'publish' || this.method === 'broadcast';
+    const ordered = this.method === 'publish' || this.method === 'broadcast';
     this.deadline = deadline;
     this.pipeline = pipeline;
     // The batches that calls share are pipelined, which a batch of several commands must have asked for.
     this.shared = this.method === 'publish' && (commands.length === 1 || pipeline);
     /** @type {Item[]} */
     this.items = commands.flatMap((command) =>
-      command.channels.map((channel) => ({ group: this, command, channel, open: true, unknown: false, failure: NOT_SENT, state: 'waiting' })));
+      command.channels.map((channel) => ({ group: this, command, channel, ordered, open: true, unknown: false, failure: NOT_SENT, state: 'waiting' })));
     this.#unsettled = this.items.length;
     /** @type {Promise<void>} */
     this.settled = new Promise((resolve) => (this.#resolve = resolve));

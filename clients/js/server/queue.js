@@ -2,9 +2,11 @@
 // (1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
 // (2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
 //     Kafka topic shares no request with other channels. Any other group has a line of its own.
-//     A broadcast that waits for a few channels sends to them as plain publishes.
+//     A broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
 // (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
+// (4) Publishes that can share no batch take a round trip each. If they would run out of time so, they leave their lane.
 import { Buffer } from 'node:buffer';
+import { emitWarning } from 'node:process';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { GROUP_COMMANDS_MAX } from './commands.js';
 import { Step } from './step.js';
@@ -14,13 +16,16 @@ const BATCH_BYTES_MAX = 256 << 10;
 const ITEM_BYTES = 32; // This covers what a batch adds to a command.
 const NO_BATCHES_MS = 30_000;
 const STEADY_COUNT = 32;
-const QUEUED_CHANNELS_MAX = 4; // A broadcast to more busy channels is cheaper than a publish to each.
+// Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
+const COPIES_MAX = 4;
+const COPIES_BYTES_MAX = 8 << 10;
 
 /** @typedef {import('./group.js').Group} Group */
 /** @typedef {import('./group.js').Item} Item */
 /** `depth` limits the lane's items in one step, so that a run of refusals is not sent again and again.
- *  `streak` counts its successes since its last failure.
- *  @typedef {{ first: Item, last: Item, depth: number, streak: number }} Lane */
+ *  `streak` counts its successes since its last failure, and `open` its unsettled items whose groups are open.
+ *  `tripMs` is the time of its quickest request that no other call could share.
+ *  @typedef {{ first: Item, last: Item, depth: number, streak: number, open: number, tripMs: number }} Lane */
 /** @typedef {{ key: unknown, ready: Set<Item>, running: number, holder?: Step }} Line */
 /** Call `release` after each attempt. @typedef {(step: Step, release: (marginMs: number) => void) => Promise<void>} Send */
 
@@ -35,34 +40,48 @@ export class Queue {
   #noBatchesUntil = 0;
   #bytesMax = BATCH_BYTES_MAX;
   #mayPublish = true;
+  #hasWarned = false;
   #send;
+  #timeout;
 
-  /** @param {Send} send */
-  constructor(send) {
+  /** @param {Send} send @param {number} timeout */
+  constructor(send, timeout) {
     this.#send = send;
+    this.#timeout = timeout;
+  }
+
+  /** @param {Item} item */
+  #laneOf(item) {
+    return item.ordered ? this.#lanes.get(item.channel) : undefined;
   }
 
   /** Fixes the order of the group's publishes. The group must be opened later, even if it is not to run. @param {Group} group */
   reserve(group) {
     const busy = group.method === 'broadcast' ? group.items.filter(({ channel }) => this.#lanes.has(channel)) : [];
-    if (busy.length <= QUEUED_CHANNELS_MAX) for (const item of busy) item.queued = true;
-    for (const item of group.ordered ? group.items : []) {
+    const isCheap = busy.length <= COPIES_MAX || busy.length * (busy[0].command.json.length + ITEM_BYTES) <= COPIES_BYTES_MAX;
+    if (isCheap) for (const item of busy) item.queued = true;
+    for (const item of group.items) {
+      if (!item.ordered) continue;
       const lane = this.#lanes.get(item.channel);
       if (lane) lane.last = lane.last.next = item;
-      else this.#lanes.set(item.channel, { first: item, last: item, depth: GROUP_COMMANDS_MAX, streak: 0 });
+      else this.#lanes.set(item.channel, { first: item, last: item, depth: GROUP_COMMANDS_MAX, streak: 0, open: 0, tripMs: Infinity });
     }
   }
 
   /** @param {Group} group */
   open(group) {
     group.opened = true;
-    for (const item of group.items) this.#advance(item);
+    for (const item of group.items) {
+      const lane = this.#laneOf(item);
+      if (lane) lane.open++;
+      this.#advance(item);
+    }
     this.#flush();
   }
 
   /** Puts the first item of this item's lane into its line, unless it is there or in a step. @param {Item} item */
   #advance(item) {
-    const lane = item.group.ordered ? this.#lanes.get(item.channel) : undefined;
+    const lane = this.#laneOf(item);
     if (lane) {
       while (lane.first.state === 'settled' && lane.first.next) lane.first = lane.first.next;
       if (lane.first.state === 'settled') this.#lanes.delete(item.channel);
@@ -121,14 +140,31 @@ export class Queue {
     this.#changed.clear();
   }
 
+  /** Call this for a success that has had a request to itself. @param {Item} done @param {Lane} lane @param {number} ms */
+  #hurryIfLate(done, lane, ms) {
+    const now = performance.now();
+    lane.tripMs = Math.min(lane.tripMs, ms);
+    // The first requests of a burst are slow, so they do not decide. Most of the others take longer than the quickest.
+    const hasWaited = done.group.deadline - now < 0.75 * this.#timeout;
+    if (!hasWaited || lane.open < 2 || 1.5 * lane.tripMs * lane.open < lane.last.group.deadline - now) return;
+    this.#lanes.delete(done.channel);
+    for (let item = done.next; item; item = item.next) this.#advance(Object.assign(item, { ordered: false, alone: true }));
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    emitWarning(`a burst into "${done.channel}" would time out at a request for each publish, so the rest has no order; ` +
+      'let your proxy pass /api/batch, give batches pipeline, or await each call', 'DunlinWarning');
+  }
+
   /** @param {Step} step @param {number} marginMs */
   #release(step, marginMs) {
     const { ended, returned } = step.release(marginMs);
     for (const item of ended) item.group.settle(item);
     for (const item of returned) item.state = 'waiting';
     for (const item of [...ended, ...returned]) {
-      const lane = item.shared && this.#lanes.get(item.channel);
-      if (!lane) continue;
+      const lane = this.#laneOf(item);
+      if (lane && item.state === 'settled') lane.open--;
+      if (lane && !item.shared && item.result && step.attempts === 1) this.#hurryIfLate(item, lane, performance.now() - step.began);
+      if (!lane || !item.shared) continue;
       lane.depth = item.state === 'settled' ? lane.depth + 1 : 2;
       if (item.state === 'settled') lane.streak = item.result && step.attempts === 1 ? lane.streak + 1 : 0;
     }

@@ -57,6 +57,7 @@ function encode({ command, channel }) {
 }
 
 export class Step {
+  began = performance.now();
   attempts = 0;
   bytes = 0; // This is the size of the last request.
   /** What the attempts have shown about shared batches. @type {'work' | 'fail' | 'are blocked' | 'are too large' | undefined} */

@@ -6,6 +6,7 @@ own, and refuse every query.
 """
 
 import asyncio
+import logging
 import math
 import random
 import re
@@ -34,6 +35,10 @@ QUEUE_S_MAX = 3  # On a slow link, a probe waits behind the request's own bytes.
 PAUSE_S = 0.05
 PAUSE_S_MAX = 1
 REQUESTS_MAX = 64
+HURRIED = (
+    'a burst into "%s" would time out at a request for each publish, so the rest has no order; '
+    "let your proxy pass /api/batch, give batches pipeline, or await each call"
+)
 
 
 class Settings:
@@ -63,7 +68,8 @@ class Caller:
         self._slots = threading.Semaphore(REQUESTS_MAX)
         self._pool = Pool()
         self._lock = threading.Lock()  # It guards the queue and its timer, and is never held during I/O.
-        self._queue = Queue()
+        self._queue = Queue(settings.timeout)
+        self._has_warned = False
         self._has_timer = False
         self._inbox: deque[tuple[list[Group], list[Group]]] = deque()
         self._due_loops: set[asyncio.AbstractEventLoop] = set()
@@ -129,6 +135,9 @@ class Caller:
             steps, due = self._queue.take_steps()
         wake(ended)
         self._start(steps, due)
+        if self._queue.hurried is not None and not self._has_warned:
+            self._has_warned = True
+            logging.getLogger("dunlin_client").warning(HURRIED, self._queue.hurried)
 
     def _attempt(self, step: Step, peer: Peer, probe_s: float) -> Exchange:
         body = step.request(peer)

@@ -35,6 +35,7 @@ class Item:
     group: "Group"
     command: Command
     channel: str | None
+    ordered: bool  # It has a place in the lane of its channel.
     open: bool = True  # Another attempt could still succeed.
     unknown: bool = False  # An attempt may have run it.
     failure: Failure | None = NOT_SENT
@@ -42,7 +43,7 @@ class Item:
     state: Literal["waiting", "ready", "taken", "settled"] = "waiting"  # The queue sets it.
     shared: bool = False  # Its present step sends it as a publish that may share a batch with other calls.
     queued: bool = False  # It belongs to a broadcast, and has had to wait for its channel.
-    alone: bool = False  # A batch with it was rejected as a whole.
+    alone: bool = False  # It joins no batch: one with it was rejected as a whole, or it has left its lane.
 
     def outcome(self) -> object:
         if self.failure is None:
@@ -60,12 +61,12 @@ class Group:
         """All `commands` have the same method."""
         self._key = commands[0].key
         self.method = commands[0].method
-        self.ordered = self.method in ("publish", "broadcast")
+        ordered = self.method in ("publish", "broadcast")
         self.deadline = deadline
         self.pipeline = pipeline
         # The batches that calls share are pipelined, which a batch of several commands must have asked for.
         self.shared = self.method == "publish" and (len(commands) == 1 or pipeline)
-        self.items = [Item(self, command, channel) for command in commands for channel in command.channels]
+        self.items = [Item(self, command, channel, ordered) for command in commands for channel in command.channels]
         self.unsettled = len(self.items)
         self.reserved = False
         self.opened = False  # The call's earlier groups have ended.

@@ -3,10 +3,12 @@
 (1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
 (2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
     Kafka topic shares no request with other channels. Any other group has a line of its own.
-    A broadcast that waits for a few channels sends to them as plain publishes.
+    A broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
 (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
+(4) Publishes that can share no batch take a round trip each. If they would run out of time so, they leave their lane.
 """
 
+import math
 from collections import deque
 from dataclasses import dataclass, field
 from time import monotonic
@@ -20,7 +22,9 @@ BATCH_BYTES_MAX = 256 << 10
 ITEM_BYTES = 32  # This covers what a batch adds to a command.
 NO_BATCHES_S = 30
 STEADY_COUNT = 32
-QUEUED_CHANNELS_MAX = 4  # A broadcast to more busy channels is cheaper than a publish to each.
+# Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
+COPIES_MAX = 4
+COPIES_BYTES_MAX = 8 << 10
 
 
 @dataclass(slots=True)
@@ -28,6 +32,8 @@ class Lane:
     items: deque[Item] = field(default_factory=deque)
     depth: int = GROUP_COMMANDS_MAX  # This limits its items in one step, so that a run of refusals costs little.
     streak: int = 0  # This counts its successes since its last failure.
+    open: int = 0  # This counts its unsettled items whose groups are open.
+    trip_s: float = math.inf  # This is the time of its quickest request that no other call could share.
 
 
 @dataclass(eq=False)
@@ -45,7 +51,9 @@ def namespace_of(channel: str | None) -> str:
 
 
 class Queue:
-    def __init__(self) -> None:
+    def __init__(self, timeout: float) -> None:
+        self.hurried: str | None = None  # This is the last channel whose publishes have left their lane.
+        self._timeout = timeout
         self._lanes: dict[str | None, Lane] = {}
         self._lines: dict[object, Line] = {}
         self._line_of: dict[Step, Line] = {}
@@ -60,14 +68,20 @@ class Queue:
         group.reserved = True
         busy = [item for item in group.items if item.channel in self._lanes] if group.method == "broadcast" else []
         for item in busy:
-            item.queued = len(busy) <= QUEUED_CHANNELS_MAX
-        for item in group.items if group.ordered else ():
+            size = len(busy) * (len(item.command.body) + ITEM_BYTES)
+            item.queued = len(busy) <= COPIES_MAX or size <= COPIES_BYTES_MAX
+        for item in group.items:
+            if not item.ordered:
+                continue
             if item.channel not in self._lanes:
                 self._lanes[item.channel] = Lane()
             self._lanes[item.channel].items.append(item)
 
     def open(self, group: Group) -> None:
         group.opened = True
+        for item in group.items:
+            if item.ordered:
+                self._lanes[item.channel].open += 1
         self._advance(group.items)
 
     def _first_of_lane(self, channel: str | None) -> Item | None:
@@ -87,7 +101,7 @@ class Queue:
     def _advance(self, items: list[Item]) -> None:
         """Puts the first item of each item's lane into its line, unless it is there or in a step."""
         for item in items:
-            first = self._first_of_lane(item.channel) if item.group.ordered else item
+            first = self._first_of_lane(item.channel) if item.ordered else item
             if first is None or first.state != "waiting" or not first.group.opened:
                 continue
             key = namespace_of(first.channel) if self._is_shared(first) else first.group
@@ -143,6 +157,20 @@ class Queue:
                 del self._lines[line.key]
         return steps, min((line.held_until for line in self._changed), default=None)
 
+    def _hurry_if_late(self, done: Item, lane: Lane, seconds: float) -> None:
+        """Call this for a success that has had a request to itself."""
+        now = monotonic()
+        lane.trip_s = min(lane.trip_s, seconds)
+        # The first requests of a burst are slow, so they do not decide. Most others take longer than the quickest.
+        has_waited = done.group.deadline - now < 0.75 * self._timeout
+        if not has_waited or lane.open < 2 or 1.5 * lane.trip_s * lane.open < lane.items[-1].group.deadline - now:
+            return
+        del self._lanes[done.channel]
+        self.hurried = done.channel
+        for item in lane.items:
+            item.ordered, item.alone = False, True
+        self._advance(list(lane.items))
+
     def release(self, step: Step, margin_s: float) -> list[Group]:
         """Call this after each attempt, until the step has no items. It gives the groups that have ended."""
         ended, returned = step.release(margin_s)
@@ -155,10 +183,18 @@ class Queue:
         for item in returned:
             item.state = "waiting"
         for item in ended + returned:
-            if item.shared and (lane := self._lanes.get(item.channel)):
+            if not item.ordered:
+                continue
+            lane = self._lanes[item.channel]
+            is_clean = item.failure is None and step.attempts == 1
+            if item.state == "settled":
+                lane.open -= 1
+            if item.shared:
                 lane.depth = lane.depth + 1 if item.state == "settled" else 2
                 if item.state == "settled":
-                    lane.streak = lane.streak + 1 if item.failure is None and step.attempts == 1 else 0
+                    lane.streak = lane.streak + 1 if is_clean else 0
+            elif is_clean:
+                self._hurry_if_late(item, lane, monotonic() - step.began)
         self._may_publish &= step.may_publish
         if step.batches == "are too large":
             self._bytes_max = min(self._bytes_max, step.size // 2)

@@ -83,6 +83,7 @@ class Step:
         self._returned: set[Item] = set()
         self.method = self.path = "publish" if self._shared else items[0].group.method
         self.repeatable = self.method in REPEATABLE
+        self.began = monotonic()
         self.attempts = 0
         self.size = 0  # This is the size of the last request.
         # This is what the attempts have shown about shared batches.

@@ -58,7 +58,8 @@ const CASES = {
     assert.ok(proxy.requests.length < 60, `${proxy.requests.length} requests`);
   },
   async broadcastsAndBatchesShareRequests(api, proxy, a, b) {
-    const calls = range(300).map((n) => (n % 2 ? ['broadcast', [[a, b], n]] : ['batch', [[publish(a, n)]]]));
+    const channels = [a, b, ...range(20).map((n) => `${b}${n}`)];
+    const calls = range(300).map((n) => (n % 2 ? ['broadcast', [channels, n]] : ['batch', [[publish(a, n)]]]));
     await Promise.all(calls.map((call) => api.start(...call)));
     assert.deepEqual([await stored(a), await stored(b)], [range(300), range(300).filter((n) => n % 2)]);
     assert.ok(proxy.requests.length < 150, `${proxy.requests.length} requests`);
@@ -157,6 +158,27 @@ story('keys that may only publish or broadcast, and calls whose time runs out in
     assert.ok(errors.every(({ outcome }) => outcome === 'refused' || outcome === 'unknown'));
     assert.equal(new Set(errors.map(({ idempotencyKey }) => idempotencyKey)).size, 20);
   }));
+
+story('a burst that needs a request for each publish gives up its order only when its time would not suffice', async () => {
+  const warnings = [];
+  process.on('warning', ({ name }) => warnings.push(name));
+  const KINDS = {
+    publish: (a, n) => ['publish', [a, n]],
+    batch: (a, n) => ['batch', [[publish(a, n), publish(`${a}-b`, n)]]],
+  };
+  await eachLibrary(({ name, create }) => name === 'python' ? Promise.resolve() : Promise.all(Object.entries(KINDS).map(async ([kind, callOf]) => {
+    const [proxy, a] = [await faultyProxy(peers), `${name}-distant-${kind}`];
+    const delayed = (forward) => sleep(200).then(() => forward()); // This is the link's round trip.
+    always(proxy, ({ body, forward, res }) => (body.halt ? Object.assign(res, { statusCode: 404 }) && 'a page' : delayed(forward)));
+    const api = await create(proxy.urls, { timeout: 20_000 });
+    await Promise.all(range(150).map((n) => api.start(...callOf(a, n))));
+    const got = await stored(a);
+    assert.deepEqual([got.slice(0, 5), got.sort((x, y) => x - y)], [range(5), range(150)]);
+    await Promise.all(range(10).map((n) => api.start(...callOf(a, n))));
+    assert.deepEqual((await stored(a)).slice(150), range(10));
+  })));
+  assert.deepEqual(warnings, ['DunlinWarning', 'DunlinWarning']);
+});
 
 function randomOf(seed) {
   let state = seed;
