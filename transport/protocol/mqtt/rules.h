@@ -21,6 +21,7 @@ enum mqtt_mutation {
     MUTATION_STALL_FORGOTTEN,
     MUTATION_WINDOW_IGNORES_DELAY,
     MUTATION_WINDOW_GROWS_UNUSED,
+    MUTATION_NEAR_WINDOW_UNLIMITED,
     MQTT_MUTATION_END
 };
 
@@ -112,6 +113,12 @@ static inline bool rules_window_follows_delay(void)
 static inline bool rules_window_grows_when_full(bool holds_back)
 {
     return holds_back || DUN_MUTATE(MUTATION_WINDOW_GROWS_UNUSED);
+}
+
+/* A client that pauses to acknowledge all that it has read looks like a distant one. */
+static inline bool rules_near_window_fits_keep_alive(bool is_near)
+{
+    return is_near && !DUN_MUTATE(MUTATION_NEAR_WINDOW_UNLIMITED);
 }
 
 #endif

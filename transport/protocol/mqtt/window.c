@@ -8,6 +8,8 @@ enum {
     WORK_MAX_S = 4, /* the window holds at most so many seconds of work */
     GROWTH = 4,     /* it grows so many times in a stalled second */
     PATIENCE_MS = 1000,
+    NEAR_MS = 10,
+    NEAR_PER_S = 4, /* a near client's window holds so many for each second of its keep alive */
     /* A delay is the sum of about so many waits for an acknowledgement, each in milliseconds. */
     DELAY_SAMPLES = 8,
     DELAY_NOISE = DELAY_SAMPLES / 2, /* the clock cannot show less than half a millisecond */
@@ -81,6 +83,14 @@ static bool has_stalled(const struct mqtt_conn *c)
     return c->work->full_ms != 0 && c->session->hub->now_ms - c->work->full_ms >= PATIENCE_MS;
 }
 
+/* A near client's delay comes mostly from pauses of its own process, and would let the window grow to the most. */
+static uint32_t near_limit(const struct mqtt_conn *c)
+{
+    bool is_near = c->keep_alive_s != 0 && c->least_delay < NEAR_MS * DELAY_SAMPLES;
+    return rules_near_window_fits_keep_alive(is_near) ? (uint32_t)NEAR_PER_S * c->keep_alive_s
+                                                      : UINT32_MAX;
+}
+
 /* Messages that queue at the client delay their acknowledgements, while those on their way do not. So the window
  * doubles in a round trip while the delay stays at its least, and settles where the delay has doubled. */
 static void measure_need(struct mqtt_conn *c, const struct mqtt_sent *sent)
@@ -94,6 +104,7 @@ static void measure_need(struct mqtt_conn *c, const struct mqtt_sent *sent)
     if (rules_window_follows_delay())
         need = need * (c->least_delay + DELAY_NOISE) / (c->delay + DELAY_NOISE);
     if (need < size / 2) need = size / 2; /* One hiccup must not cost many round trips. */
+    if (need > near_limit(c)) need = near_limit(c);
     /* Nagle's algorithm holds the client's next acknowledgements back for 40 ms, unless this one gets a reply. */
     if (need < c->work->window_count) need = c->work->window_count;
     if (need < c->window_need || rules_window_grows_when_full(!dun_list_empty(&c->work->blocked)))

@@ -470,6 +470,16 @@ static void a_trickle_leaves_the_window_small(void **state)
     assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN);
 }
 
+static void a_near_client_has_a_window_that_fits_its_keep_alive(void **state)
+{
+    (void)state;
+    struct fx_client *c = connect_lamp("10 ('MQTT' 04 00 000a 'lamp')", "20 (00 00)");
+    say(c, SUBSCRIBE);
+    run(true);
+    expect(c, "90 (0001 01)");
+    assert_in_range(work(c, 10, 90, 4), MQTT_WINDOW_MIN, 2 * MQTT_WINDOW_MIN);
+}
+
 static void a_distant_client_gets_a_large_window(void **state)
 {
     (void)state;
@@ -572,6 +582,8 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_quick_client_gets_no_more_than_keeps_it_busy, set_up,
                                     tear_down),
     cmocka_unit_test_setup_teardown(a_trickle_leaves_the_window_small, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_near_client_has_a_window_that_fits_its_keep_alive, set_up,
+                                    tear_down),
     cmocka_unit_test_setup_teardown(a_distant_client_gets_a_large_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_stall_is_forgotten_after_a_small_batch, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
