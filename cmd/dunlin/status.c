@@ -463,9 +463,9 @@ int dunlin_status(int argc, char **argv)
     const struct args args = {
         .usage = "status [OPTION]...",
         .summary =
-            "Shows every voter of the cluster, which are missing, and why (docs/run/operations.md "
-            "has\n"
-            "the causes). One server is enough. It may be the address of clients or of admins.\n"
+            "Shows every voter of the cluster, which are missing, and why. The causes are in\n"
+            "docs/run/troubleshooting.md.\n"
+            "One server is enough. It may be the address of clients or of admins.\n"
             "Exit status: 0 the cluster is whole: every voter is ready and in contact with all\n"
             "others, and every server in --server answered; 1 it is not; 69 no server answered.",
         .more =

@@ -42,7 +42,7 @@ struct stop_facts {
 struct stop_verdict {
     bool can_stop;
     bool may_pass;    /* of a refusal: waiting for it to end makes sense */
-    const char *code; /* static; docs/run/operations.md lists them */
+    const char *code; /* static; docs/reference/tool-output.md lists them */
     char reason[384];
 };
 
