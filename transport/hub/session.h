@@ -176,6 +176,11 @@ static inline bool session_must_yield(const struct session *s)
 {
     return s->hub->sessions.input_work >= (s->settled ? WORK_TURN : WORK_TURN_UNAUTHENTICATED);
 }
+/* The same with the budget of a client, for work that a caller has shown its right to. */
+static inline bool session_used_whole_turn(const struct session *s)
+{
+    return s->hub->sessions.input_work >= WORK_TURN;
+}
 /* May the worker read from the client? */
 bool session_wants_read(struct session *s);
 /* The client has closed its sending side. Does it still wait for an answer? */

@@ -48,12 +48,13 @@ static struct json_member read_command(struct api_call *call, struct dun_slice c
                                 .value = line.params};
 }
 
-/* Submits the publishes that come next without waiting for each. Returns false if there is none. */
+/* Submits the publishes that come next without waiting for each. Returns false if there is none.
+ * Those that are left wait for all results, and cost the voters another round of packets and syncs. */
 static bool publish_together(struct session *s, struct api_call *call)
 {
     struct json_iter rest = call->commands;
     struct json_member m;
-    while (!session_must_yield(s) && json_next_item(&rest, &m)) {
+    while (!session_used_whole_turn(s) && json_next_item(&rest, &m)) {
         m = read_command(call, m.value);
         if (!dun_slice_is(m.key, "publish") || !api_method_publish_beside(s, m.value)) break;
         call->commands = rest;

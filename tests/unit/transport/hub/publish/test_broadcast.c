@@ -194,6 +194,32 @@ static void a_client_goes_on_while_broadcasts_never_end(void **state)
     fx_destroy(f);
 }
 
+/* Each further part would cost the voters another round of packets and syncs. */
+static void a_pipelined_batch_of_usual_size_is_submitted_at_once(void **state)
+{
+    enum { COUNT = 64 };
+    (void)state;
+    struct fx *f = fx_create();
+    struct fx_client *c = fx_client(f);
+    struct dun_buf body = {0}, all = {0};
+    dun_buf_str(&body, "{\"pipeline\":true,\"commands\":[");
+    for (int i = 0; i < COUNT; i++)
+        dun_buf_printf(&body, "{\"publish\":{\"channel\":\"c%d\",\"data\":\"%0256d\"}}%s", i, i,
+                       i + 1 < COUNT ? "," : "]}");
+    dun_buf_printf(&all, "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n",
+                   body.len);
+    dun_buf_slice(&all, dun_buf_view(&body));
+    fx_feed(c, all.data, all.len);
+    assert_int_equal(f->submit_count, COUNT);
+    for (uint32_t i = 0; i < COUNT; i++)
+        reply(f, i, DUN_OK);
+    assert_int_equal(count(fx_http(c), "\"offset\":1"), COUNT);
+    dun_buf_deinit(&body);
+    dun_buf_deinit(&all);
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
 static void a_pipelined_batch_takes_the_same_room(void **state)
 {
     (void)state;
@@ -319,6 +345,7 @@ int main(void)
         cmocka_unit_test(too_many_that_wait_are_refused_whole),
         cmocka_unit_test(one_that_begins_answers_no_other),
         cmocka_unit_test(a_client_goes_on_while_broadcasts_never_end),
+        cmocka_unit_test(a_pipelined_batch_of_usual_size_is_submitted_at_once),
         cmocka_unit_test(a_pipelined_batch_takes_the_same_room),
         cmocka_unit_test(a_parallel_batch_overlaps_only_one_channel_by_default),
         cmocka_unit_test(a_halting_batch_overlaps_a_channel_only_as_a_chain),
