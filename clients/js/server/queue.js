@@ -4,7 +4,7 @@
 //     Kafka topic shares no request with other channels. Any other group has a line of its own.
 //     A broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
 // (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
-// (4) Publishes that can share no batch take a round trip each. If they would run out of time so, they leave their lane.
+// (4) Publishes that can share no batch take a round trip each. If they fall far behind so, they leave their lane.
 import { Buffer } from 'node:buffer';
 import { emitWarning } from 'node:process';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
@@ -19,6 +19,12 @@ const STEADY_COUNT = 32;
 // Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
 const COPIES_MAX = 4;
 const COPIES_BYTES_MAX = 8 << 10;
+/** @type {Record<string, string>} */
+const REMEDIES = {
+  proxy: 'let your proxy pass /api/batch',
+  publish: 'give your batches the option pipeline',
+  broadcast: 'await each broadcast, or send a batch of publishes with the option pipeline',
+};
 
 /** @typedef {import('./group.js').Group} Group */
 /** @typedef {import('./group.js').Item} Item */
@@ -145,14 +151,15 @@ export class Queue {
     const now = performance.now();
     lane.tripMs = Math.min(lane.tripMs, ms);
     // The first requests of a burst are slow, so they do not decide. Most of the others take longer than the quickest.
-    const hasWaited = done.group.deadline - now < 0.75 * this.#timeout;
-    if (!hasWaited || lane.open < 2 || 1.5 * lane.tripMs * lane.open < lane.last.group.deadline - now) return;
+    const [waitedMs, restMs] = [now - done.group.deadline + this.#timeout, lane.tripMs * lane.open];
+    const fallsBehind = restMs > waitedMs || 1.5 * restMs > lane.last.group.deadline - now;
+    if (waitedMs < this.#timeout / 4 || lane.open < 2 || !fallsBehind) return;
     this.#lanes.delete(done.channel);
     for (let item = done.next; item; item = item.next) this.#advance(Object.assign(item, { ordered: false, alone: true }));
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    emitWarning(`a burst into "${done.channel}" would time out at a request for each publish, so the rest has no order; ` +
-      'let your proxy pass /api/batch, give batches pipeline, or await each call', 'DunlinWarning');
+    const remedy = REMEDIES[this.#isShared(done) ? 'proxy' : done.group.method];
+    emitWarning(`calls to "${done.channel}" take a request each and fall behind, so they now overlap and have no order; ${remedy}`, 'DunlinWarning');
   }
 
   /** @param {Step} step @param {number} marginMs */

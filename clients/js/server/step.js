@@ -11,7 +11,7 @@ const HALTED = 1001;
 const ADVICE = {
   401: 'check apiKey',
   403: 'access is denied; peers with api.client_ca need a client certificate in tls',
-  404: "check the method, and the server's port and path",
+  404: "check the method, and the server's port and path; a proxy must pass that path too",
   413: 'the request is too large',
 };
 

@@ -73,6 +73,8 @@ class Api(Client):
     def call(self, method: str, /, **fields: Any) -> Any:
         """Calls any method by its name in the HTTP API."""
         caller, groups = self._begin(method, fields)
+        for group in groups:
+            group.blocks = True
         try:
             for group in filter(lambda group: group.items, groups):
                 group.waiter = running = threading.Lock()

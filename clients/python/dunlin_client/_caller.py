@@ -35,10 +35,6 @@ QUEUE_S_MAX = 3  # On a slow link, a probe waits behind the request's own bytes.
 PAUSE_S = 0.05
 PAUSE_S_MAX = 1
 REQUESTS_MAX = 64
-HURRIED = (
-    'a burst into "%s" would time out at a request for each publish, so the rest has no order; '
-    "let your proxy pass /api/batch, give batches pipeline, or await each call"
-)
 
 
 class Settings:
@@ -135,9 +131,9 @@ class Caller:
             steps, due = self._queue.take_steps()
         wake(ended)
         self._start(steps, due)
-        if self._queue.hurried is not None and not self._has_warned:
+        if self._queue.warning and not self._has_warned:
             self._has_warned = True
-            logging.getLogger("dunlin_client").warning(HURRIED, self._queue.hurried)
+            logging.getLogger("dunlin_client").warning("%s", self._queue.warning)
 
     def _attempt(self, step: Step, peer: Peer, probe_s: float) -> Exchange:
         body = step.request(peer)

@@ -68,6 +68,7 @@ class Group:
         self.shared = self.method == "publish" and (len(commands) == 1 or pipeline)
         self.items = [Item(self, command, channel, ordered) for command in commands for channel in command.channels]
         self.unsettled = len(self.items)
+        self.blocks = False  # Its caller's thread waits for it.
         self.reserved = False
         self.opened = False  # The call's earlier groups have ended.
         self.abandoned = False  # Its caller waits no longer, so it gets no further attempt.

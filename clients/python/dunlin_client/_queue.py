@@ -5,7 +5,8 @@
     Kafka topic shares no request with other channels. Any other group has a line of its own.
     A broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
 (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
-(4) Publishes that can share no batch take a round trip each. If they would run out of time so, they leave their lane.
+(4) Publishes that can share no batch take a round trip each. If they fall far behind so, they leave their lane.
+    Those of blocking calls never wait in one, because calls that overlap in different threads have no order.
 """
 
 import math
@@ -25,6 +26,11 @@ STEADY_COUNT = 32
 # Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
 COPIES_MAX = 4
 COPIES_BYTES_MAX = 8 << 10
+REMEDIES = {
+    "proxy": "let your proxy pass /api/batch",
+    "publish": "give your batches the option pipeline",
+    "broadcast": "await each broadcast, or send a batch of publishes with the option pipeline",
+}
 
 
 @dataclass(slots=True)
@@ -52,7 +58,7 @@ def namespace_of(channel: str | None) -> str:
 
 class Queue:
     def __init__(self, timeout: float) -> None:
-        self.hurried: str | None = None  # This is the last channel whose publishes have left their lane.
+        self.warning: str | None = None  # It is set when publishes have left their lane.
         self._timeout = timeout
         self._lanes: dict[str | None, Lane] = {}
         self._lines: dict[object, Line] = {}
@@ -70,7 +76,10 @@ class Queue:
         for item in busy:
             size = len(busy) * (len(item.command.body) + ITEM_BYTES)
             item.queued = len(busy) <= COPIES_MAX or size <= COPIES_BYTES_MAX
+        has_batches = monotonic() >= self._no_batches_until
         for item in group.items:
+            if group.blocks and item.channel in self._lanes and not (has_batches and self._is_shared(item)):
+                item.ordered, item.alone = False, True
             if not item.ordered:
                 continue
             if item.channel not in self._lanes:
@@ -162,11 +171,16 @@ class Queue:
         now = monotonic()
         lane.trip_s = min(lane.trip_s, seconds)
         # The first requests of a burst are slow, so they do not decide. Most others take longer than the quickest.
-        has_waited = done.group.deadline - now < 0.75 * self._timeout
-        if not has_waited or lane.open < 2 or 1.5 * lane.trip_s * lane.open < lane.items[-1].group.deadline - now:
+        waited_s, rest_s = now - done.group.deadline + self._timeout, lane.trip_s * lane.open
+        falls_behind = rest_s > waited_s or 1.5 * rest_s > lane.items[-1].group.deadline - now
+        if waited_s < self._timeout / 4 or lane.open < 2 or not falls_behind:
             return
         del self._lanes[done.channel]
-        self.hurried = done.channel
+        remedy = REMEDIES["proxy" if self._is_shared(done) else done.group.method]
+        self.warning = (
+            f'calls to "{done.channel}" take a request each and fall behind, '
+            f"so they now overlap and have no order; {remedy}"
+        )
         for item in lane.items:
             item.ordered, item.alone = False, True
         self._advance(list(lane.items))

@@ -18,7 +18,7 @@ HALTED = 1001
 ADVICE = {
     401: "check api_key",
     403: "access is denied; peers with api.client_ca need a client certificate in tls",
-    404: "check the method, and the server's port and path",
+    404: "check the method, and the server's port and path; a proxy must pass that path too",
     413: "the request is too large",
 }
 PARTIAL = Failure("a peer that may have clients did not reply", temporary=True, unknown=True, partial=True)

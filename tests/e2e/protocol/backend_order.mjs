@@ -159,7 +159,7 @@ story('keys that may only publish or broadcast, and calls whose time runs out in
     assert.equal(new Set(errors.map(({ idempotencyKey }) => idempotencyKey)).size, 20);
   }));
 
-story('a burst that needs a request for each publish gives up its order only when its time would not suffice', async () => {
+story('a burst that needs a request for each publish gives up its order only when it falls far behind', async () => {
   const warnings = [];
   process.on('warning', ({ name }) => warnings.push(name));
   const KINDS = {
@@ -179,6 +179,21 @@ story('a burst that needs a request for each publish gives up its order only whe
   })));
   assert.deepEqual(warnings, ['DunlinWarning', 'DunlinWarning']);
 });
+
+story('threads do not wait for each other if they can share no batch', () =>
+  eachLibrary(async ({ name, create }) => {
+    if (name !== 'python') return;
+    const proxy = await faultyProxy(peers);
+    const api = await create(proxy.urls);
+    const held = [];
+    always(proxy, ({ forward }) => new Promise((resolve) => held.push(resolve)).then(() => forward()));
+    const calls = range(3).map((n) => api.start('batch', [[publish('threads-a', n), publish('threads-b', n)]]));
+    await until('all three are under way', 5000, () => held.length >= 3);
+    proxy.faults.length = 0;
+    for (const release of held) release();
+    await Promise.all(calls);
+    assert.deepEqual((await stored('threads-a')).sort(), range(3));
+  }));
 
 function randomOf(seed) {
   let state = seed;
