@@ -84,11 +84,11 @@ struct mqtt_conn {
     uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
     uint32_t saves;                     /* its uncommitted saves that say that no values are owed */
     uint16_t keep_alive_s, window_max, sub_count;
-    uint16_t window_limit, acks, acks_s; /* see window.c */
-    uint16_t window_need, delay, least_delay;
-    uint16_t unanswered; /* requests to the cluster */
-    uint8_t version;     /* enum mqtt_version; 0 until its CONNECT has named one */
-    uint8_t state;       /* enum mqtt_state */
+    uint16_t window_limit, acks, acks_s;      /* see count_ack() in window.c */
+    uint16_t window_need, delay, least_delay; /* see measure_need() there */
+    uint16_t unanswered;                      /* requests to the cluster */
+    uint8_t version; /* enum mqtt_version; 0 until its CONNECT has named one */
+    uint8_t state;   /* enum mqtt_state */
     bool over_ws : 1, wants_problems : 1;
     bool is_assigned : 1; /* the server has chosen its client id */
     bool waits : 1;       /* its next packet cannot run yet */
