@@ -45,6 +45,9 @@ story('with cluster.existing, voters that remember nothing wait for one that doe
   const [n1, n2, n3] = cluster.peers;
   await call(n1, 'publish', { channel: 'a', data: 'old' });
   const id = await idOf(n1);
+  // The two others may be the majority that has synced the message, and their files are about to go.
+  await until('n1 has it', 5000, async () => (await dataOf(n1)).length === 1);
+  await n1.terminate();
   await cluster.killAll();
   fs.renameSync(n1.dir, `${n1.dir}.volume`);
   for (const { dir } of cluster.peers) {
