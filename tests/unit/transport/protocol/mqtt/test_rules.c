@@ -430,7 +430,7 @@ static void a_short_keep_alive_has_a_small_window(void **state)
     expect(c, "90 (0001 01)");
     (void)first_burst(c, MQTT_WINDOW_MIN +
                              1); /* It needs more, but has done only these in a second. */
-    assert_in_range(first_burst(c, 200), MQTT_WINDOW_MIN, MQTT_WINDOW_MIN + 1);
+    assert_int_equal(first_burst(c, 200), MQTT_WINDOW_MIN + 1);
 }
 
 /* For @rounds, publishes @count messages, lets @ms pass, and acknowledges up to @count. Returns the most that were
