@@ -4,7 +4,7 @@
 //     Kafka topic shares no request with other channels. Any other group has a line of its own.
 //     A broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
 // (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
-// (4) Publishes that can share no batch take a round trip each. If they fall far behind so, they leave their lane.
+// (4) Publishes that can share no batch take a round trip each. If they fall far behind, they leave their lane.
 import { Buffer } from 'node:buffer';
 import { emitWarning } from 'node:process';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
