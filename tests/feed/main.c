@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "tests/feed/model.h"
+#include "transport/hub/hub.h"
 
 enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000, QUIET_STEPS = 10 };
 

@@ -6,6 +6,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/transport/hub_fake.h"
 #include "transport/codec/ws.h"
+#include "transport/hub/hub.h"
 #include "transport/protocol/route.h"
 
 #include <sodium.h>

@@ -4,8 +4,8 @@
 
 #include "base/limits.h"
 #include "transport/codec/jwt.h"
-#include "transport/hub/access/namespace.h"
-#include "transport/hub/conn/backend.h"
+#include "transport/hub/state/namespace.h"
+#include "transport/hub/state/ops.h"
 
 #include <stdatomic.h>
 
@@ -16,6 +16,35 @@ enum {
     HUB_CHANNEL_LIMIT_MAX = 10000, /* a command looks through the subscriptions of its client */
     /* A proxy must close an idle connection first, or its next request may meet our close. */
     HUB_IDLE_S_DEFAULT = 16 * 60,
+};
+
+struct backend_names { /* of HTTP headers */
+    char *const *at;
+    uint32_t count;
+};
+
+/* Whether the refresh backend is asked for a client that could bring a new token. */
+enum backend_refresh_tokens {
+    BACKEND_TOKENS_LATE,   /* if it has not brought one in time */
+    BACKEND_TOKENS_ALWAYS, /* it is not told to bring one */
+    BACKEND_TOKENS_NEVER
+};
+
+struct backend_options {
+    const char *urls[BACKEND_KINDS]; /* NULL: the backend is not asked for this */
+    const char *key;                 /* sent as X-API-Key; NULL: none */
+    const char *ca_file;             /* NULL: the authorities of this host */
+    const char *static_headers;      /* lines with CR LF; NULL: none */
+    uint32_t timeout_ms;
+    uint32_t concurrency;     /* subscribes of one client that wait for the backend at once */
+    uint32_t refresh_grace_s; /* how long an expired client stays while the backend fails */
+    enum backend_refresh_tokens refresh_tokens;
+    bool accept_2xx;          /* any such status counts as 200 */
+    bool empty_answer_grants; /* a subscribe or publish; see VERDICT_EMPTY */
+    uint32_t connections;     /* of each worker to each URL */
+    bool disconnect_events;   /* see webhook.h */
+    /* What is passed on: of the client's HTTP request, and of `headers` in its connect. */
+    struct backend_names headers, emulated_headers;
 };
 
 /* What checking tokens needs from outside the hub. Any thread calls these; each may be NULL. */

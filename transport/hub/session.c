@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/conn/backend.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/cursor.h"
 #include "transport/hub/log/quota.h"
@@ -19,8 +20,6 @@
 #include "transport/hub/options.h"
 #include "transport/hub/publish/broadcast.h"
 #include "transport/hub/publish/pending.h"
-
-const struct session_extra session_no_extra;
 
 static bool has_input(const struct session *s)
 {

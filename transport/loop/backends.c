@@ -1,6 +1,7 @@
 /* transport/loop/backends.c: see the header. */
 #include "transport/loop/backends.h"
 
+#include "transport/hub/conn/backend.h"
 #include "transport/tls/tls_client.h"
 
 #include <stdio.h>

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "transport/client/client_pool.h"
+#include "transport/hub/options.h"
 #include "transport/net/conn.h"
 
 struct backends {

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/coalesce.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/tickets.h"

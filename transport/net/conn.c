@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/fds.h"
+#include "transport/hub/hub.h"
 
 #include <linux/sockios.h>
 #include <netinet/tcp.h>

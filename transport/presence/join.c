@@ -1,6 +1,7 @@
 /* transport/presence/join.c: see the header. */
 #include "transport/presence/join.h"
 
+#include "transport/hub/bus/bus.h"
 #include "transport/hub/cursor/send.h"
 #include "transport/hub/options.h"
 #include "transport/presence/freshness.h"

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/codec/json_obj.h"
+#include "transport/hub/conn/backend.h"
 #include "transport/hub/options.h"
 #include "transport/presence/state.h"
 

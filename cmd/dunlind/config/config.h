@@ -13,9 +13,9 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "transport/codec/jwt_keyring.h"
-#include "transport/hub/access/namespace.h"
 #include "transport/hub/hub.h"
 #include "transport/hub/options.h"
+#include "transport/hub/state/namespace.h"
 #include "transport/kafka/kafka.h"
 #include "transport/net/addr_quota.h"
 

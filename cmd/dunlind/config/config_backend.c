@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_tls.h"
 #include "transport/client/client_servers.h"
+#include "transport/hub/conn/backend.h"
 #include "transport/tls/tls_client.h"
 
 #include <stdio.h>

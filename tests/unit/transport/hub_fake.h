@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/hub.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"

@@ -2,6 +2,8 @@
 #include "transport/hub/access/login.h"
 
 #include "base/assert.h"
+#include "transport/codec/json.h"
+#include "transport/codec/verdict.h"
 #include "transport/hub/access/mistakes.h"
 #include "transport/hub/access/token.h"
 #include "transport/hub/options.h"

@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_ACCESS_RIGHTS_H
 #define DUN_TRANSPORT_HUB_ACCESS_RIGHTS_H
 
-#include "transport/hub/hub.h"
+#include "transport/hub/state/hub_state.h"
 
 struct rights_user {
     struct dun_slice user; /* "" = anonymous */

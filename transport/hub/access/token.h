@@ -5,7 +5,7 @@
 #define DUN_TRANSPORT_HUB_ACCESS_TOKEN_H
 
 #include "transport/codec/jwt.h"
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 /* *out borrows from hub->body. Errors: DUN_E_UNREADY its key may be known soon, or the client has
  * sent too many tokens, so it is to try again; DUN_E_EXPIRED; any other: it is refused, and

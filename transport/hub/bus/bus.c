@@ -2,7 +2,6 @@
 #include "transport/hub/bus/bus.h"
 
 #include "base/assert.h"
-#include "transport/hub/hub.h"
 
 enum { ELEMENTS_MAX = 14 /* of the longest message, with its type */ };
 

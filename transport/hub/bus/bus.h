@@ -5,10 +5,7 @@
 #ifndef DUN_TRANSPORT_HUB_BUS_BUS_H
 #define DUN_TRANSPORT_HUB_BUS_BUS_H
 
-#include "base/err.h"
-#include "base/mp.h"
-
-struct hub;
+#include "transport/hub/state/hub_state.h"
 
 /* name, number on the wire, fields after the type. Other releases rely on both numbers. */
 #define BUS_TYPE_MAP(X)                                                                     \
@@ -46,13 +43,7 @@ enum bus_type {
 #undef X
         BUS_TYPE_END
 };
-
-/* @fields reads the message from its first field on. */
-typedef void (*bus_handler)(struct hub *h, const char *from_peer, struct mp_reader *fields);
-
-struct bus {
-    bus_handler handlers[BUS_TYPE_END];
-};
+_Static_assert((int)BUS_TYPE_END <= (int)BUS_TYPES_MAX, "each type has a place for its handler");
 
 /* Registers the one handler of @type. */
 void bus_listen(struct hub *h, enum bus_type type, bus_handler handler);

@@ -2,6 +2,7 @@
 #include "transport/hub/bus/relay.h"
 
 #include "base/alloc.h"
+#include "transport/hub/bus/bus.h"
 
 #include <sodium.h>
 

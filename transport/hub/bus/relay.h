@@ -9,7 +9,7 @@
 #define DUN_TRANSPORT_HUB_BUS_RELAY_H
 
 #include "base/mp.h"
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 enum {
     RELAY_KEY_BYTES = 16,

@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/conn/session_io.h"
 #include "transport/hub/options.h"
-#include "transport/hub/session.h"
 
 _Static_assert((int)COUNTER_SLOTS_BY_BACKEND == (int)BACKEND_KINDS, "each is counted");
 

@@ -13,7 +13,7 @@
 #ifndef DUN_TRANSPORT_HUB_CONN_FLOW_H
 #define DUN_TRANSPORT_HUB_CONN_FLOW_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 enum {
     FLOW_FIRST_WINDOW = 12 << 10, /* a second at 100 kbit/s */

@@ -5,32 +5,7 @@
 #ifndef DUN_TRANSPORT_HUB_CONN_LARGE_H
 #define DUN_TRANSPORT_HUB_CONN_LARGE_H
 
-#include "base/blob.h"
-#include "base/limits.h"
-#include "store/msg.h"
-
-enum { LARGE_KEPT_MAX = 16 };
-
-struct hub_encoding;
-
-/* All that decides the bytes of an encoded message. */
-struct large_key {
-    struct store_msg *m;
-    const struct hub_encoding *by;
-    uint64_t epoch;
-    bool numbered;
-};
-
-struct large_entry {
-    struct large_key key;  /* has a reference to its message, so no other gets that address */
-    struct dun_blob *blob; /* NULL: the entry is free */
-};
-
-/* Zero-initialise to start. */
-struct large {
-    struct large_entry entries[LARGE_KEPT_MAX];
-    uint32_t next; /* where the search for an entry to replace begins */
-};
+#include "transport/hub/state/hub_state.h"
 
 /* Only with a store.max_message_size above the default. */
 static inline bool large_is(const struct store_msg *m)

@@ -1,7 +1,9 @@
 /* transport/hub/conn/session_in.c: input that connections hold, its bound, and the abort that enforces it. */
 #include "base/assert.h"
+#include "transport/hub/conn/session_io.h"
 #include "transport/hub/options.h"
-#include "transport/hub/session.h"
+
+const struct session_extra session_no_extra;
 
 enum {
     HALF_PATIENCE_S = 2,                       /* see session_bound_half_read */

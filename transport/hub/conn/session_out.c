@@ -1,5 +1,5 @@
 /* transport/hub/conn/session_out.c: the output queue of one connection, and the hub's lists of connections with work. */
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_CONN_WARN_H
 #define DUN_TRANSPORT_HUB_CONN_WARN_H
 
-#include "transport/hub/hub.h"
+#include "transport/hub/state/hub_state.h"
 
 /* Each is a static object. Its address tells it from the others. */
 struct hub_warning {

@@ -10,9 +10,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_CONFLATE_H
 #define DUN_TRANSPORT_HUB_CURSOR_CONFLATE_H
 
-#include "store/source.h"
-
-struct hub_channel;
+#include "transport/hub/state/hub_state.h"
 
 /* What the window of a log with many channels has. Either may be NULL. */
 struct conflate_held {
@@ -24,14 +22,6 @@ enum {
     /* Unsent bytes of a conflated client, in the hub and again in its socket. What waits there cannot
      * be replaced by a newer message. */
     CONFLATE_UNSENT_MAX = 16 << 10
-};
-
-/* Zero-initialise to start. */
-struct conflation {
-    struct dun_map windows;                     /* by the address of their channel */
-    struct dun_list by_end[DUN_NAMESPACES_MAX]; /* by the index of their namespace */
-    struct dun_map busy; /* the channels of patterns that had a message within the interval */
-    struct dun_list busy_by_end[DUN_NAMESPACES_MAX];
 };
 
 /* A message of @c has come, whose namespace has the index @ns and this interval. Returns true if it

@@ -2,6 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_CURSOR_H
 #define DUN_TRANSPORT_HUB_CURSOR_CURSOR_H
 
+#include "transport/hub/cursor/channel.h"
 #include "transport/hub/cursor/sub.h"
 #include "transport/hub/log/pages.h"
 

@@ -3,16 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_HOLDS_H
 #define DUN_TRANSPORT_HUB_CURSOR_HOLDS_H
 
-#include "base/limits.h"
-#include "base/slice.h"
-
-struct holds {
-    bool needed[DUN_GROUPS_MAX]; /* at the last tick */
-    size_t bucket;               /* where the lap through the worker's channels goes on */
-};
-
-struct hub;
-struct hub_channel;
+#include "transport/hub/state/hub_state.h"
 
 /* As store_ask_hold(). The caller holds the group's lock. */
 uint64_t holds_ask(struct hub *h, const struct hub_channel *c);

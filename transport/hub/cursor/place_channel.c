@@ -15,7 +15,9 @@
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "transport/hub/conn/flow.h"
+#include "transport/hub/conn/large.h"
 #include "transport/hub/cursor/backfill.h"
+#include "transport/hub/cursor/holds.h"
 #include "transport/hub/cursor/subscribe.h"
 #include "transport/hub/log/log.h"
 

@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "transport/hub/conn/flow.h"
+#include "transport/hub/conn/large.h"
+#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/shown.h"
 #include "transport/hub/log/log.h"

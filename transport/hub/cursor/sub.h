@@ -2,9 +2,9 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_SUB_H
 #define DUN_TRANSPORT_HUB_CURSOR_SUB_H
 
+#include "transport/hub/conn/session_io.h"
 #include "transport/hub/log/epoch.h"
 #include "transport/hub/log/gap.h"
-#include "transport/hub/session.h"
 
 /* Bytes in all subscriptions of a session. Any client can choose filters, but chan_info comes from
  * the operator's backend, so each subscription may have as much as a publisher can show. */

@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 #include <sodium.h>
 

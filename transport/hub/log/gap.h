@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_LOG_GAP_H
 #define DUN_TRANSPORT_HUB_LOG_GAP_H
 
-#include "transport/hub/hub.h"
+#include "transport/hub/state/hub_state.h"
 
 /* name, text. Why messages after a client's position cannot be had; each reason has one meaning:
  *   expired           the history let them go, by history_size, history_ttl or history_remove.

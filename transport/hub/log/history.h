@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_LOG_HISTORY_H
 #define DUN_TRANSPORT_HUB_LOG_HISTORY_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 struct history_query {
     struct dun_slice channel;

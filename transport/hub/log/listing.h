@@ -6,7 +6,7 @@
 #define DUN_TRANSPORT_HUB_LOG_LISTING_H
 
 #include "store/pattern/value_list.h"
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 /* The namespace of a channel, prefix or pattern. NULL: it is not configured. */
 const struct hub_namespace *listing_namespace(const struct hub *h, struct dun_slice text);

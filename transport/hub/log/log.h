@@ -3,6 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_LOG_LOG_H
 #define DUN_TRANSPORT_HUB_LOG_LOG_H
 
+#include "transport/hub/log/names.h"
 #include "transport/hub/log/wait.h"
 
 /* Call this before the first channel is opened. @feeds may be NULL. */

@@ -11,7 +11,7 @@
 #ifndef DUN_TRANSPORT_HUB_LOG_QUOTA_H
 #define DUN_TRANSPORT_HUB_LOG_QUOTA_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 /* @hash_key is random, so that nobody can choose whose counters to share. Free it with dun_free(). */
 struct quota_ledger *quota_ledger_create(const uint8_t hash_key[crypto_shorthash_KEYBYTES]);

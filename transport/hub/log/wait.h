@@ -7,7 +7,7 @@
 #ifndef DUN_TRANSPORT_HUB_LOG_WAIT_H
 #define DUN_TRANSPORT_HUB_LOG_WAIT_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 /* A waiter must be the first member of an allocated struct, because wait_forget() frees it. Zero
  * the waiter, and then set `done`. */
@@ -60,6 +60,8 @@ void wait_complete_all(struct dun_list *queue, bool ok, const struct log_page *p
 void wait_complete_later(struct hub *h, struct dun_list *queue);
 /* Completes waiters whose sync has ended. Returns true if some are left for the next turn. */
 bool wait_complete_synced(struct hub *h);
+/* A source's upstream has responded to a fetch. @page is borrowed. */
+void hub_completed(struct hub *h, const struct log_page *page);
 /* The node has started anew and forgotten its reads, so the next tick fails their waiters. */
 void wait_expire_fetches(struct hub *h);
 void wait_tick(struct hub *h);

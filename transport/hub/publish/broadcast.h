@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_PUBLISH_BROADCAST_H
 #define DUN_TRANSPORT_HUB_PUBLISH_BROADCAST_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 /* Publishes @p, whose channel is empty, to @count > 0 channels. @channels: their names, each behind
  * a byte with its length. Copies what it needs. Each channel is answered like a publish, with its

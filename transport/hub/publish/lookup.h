@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_PUBLISH_LOOKUP_H
 #define DUN_TRANSPORT_HUB_PUBLISH_LOOKUP_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 enum quota_verdict {
     QUOTA_ALLOW, /* the channel exists, or the quota allows a new one */

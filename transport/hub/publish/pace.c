@@ -11,8 +11,10 @@
  * (5) Publishes to a feed have a window of their own, which pauses a client only at such a publish.
  *     They leave that window when the feed reports them as stalled. So a healthy Kafka slows its
  *     publishers, and a stalled one soon holds up nobody. */
+#include "transport/hub/publish/pace.h"
+#include "transport/hub/conn/session_io.h"
+#include "transport/hub/log/names.h"
 #include "transport/hub/options.h"
-#include "transport/hub/session.h"
 
 static struct session *first_in(const struct dun_list *queue)
 {

@@ -2,15 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_PUBLISH_PACE_H
 #define DUN_TRANSPORT_HUB_PUBLISH_PACE_H
 
-#include "base/limits.h"
-#include "base/list.h"
-#include "base/slice.h"
-
-#include <stdbool.h>
-#include <stdint.h>
-
-struct hub;
-struct session;
+#include "transport/hub/state/session_state.h"
 
 enum {
     /* Publishes in flight of a worker's clients. One client may have as many, so one that pipelines
@@ -23,24 +15,11 @@ enum {
     PACE_TURN = 16,                     /* messages that a paused client may publish in its turn */
 };
 
-/* Clients whose publishes wait for those in flight; see pace.c. */
-struct pace {
-    struct dun_list paused; /* in the order of their turns */
-    struct session *turn;   /* publishes now; NULL: none */
-    uint32_t turn_left;     /* messages that it may still publish in this turn */
-    uint64_t bytes;         /* of clients' publishes in flight */
-    /* Requests with running numbers have a limit and a queue of their own, and do not count above. */
-    struct dun_list numbered;
-    uint32_t numbered_count;
-    uint64_t numbered_bytes;
-    /* So have the publishes to feeds. Stalled ones count nowhere. */
-    struct dun_list feed;
-    uint32_t feed_count;
-    uint64_t feed_bytes, feed_bulk_bytes; /* of clients, and of broadcasts */
-};
-
 struct session *pace_first(const struct pace *p); /* of `paused`; NULL: it is empty */
 struct session *pace_next(const struct hub *h);   /* a paused client that may go on; NULL: none */
+/* May a paused client publish again? Then call hub_pace() soon: no answer may come to remind you.
+ */
+bool hub_pace_due(const struct hub *h);
 /* For a protocol with number(). Returns false if the next request of @s must wait until hub_pace(). */
 bool pace_admits(struct session *s);
 /* true: its input must wait until hub_pace(). Ask it only if there is input. */

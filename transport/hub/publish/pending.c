@@ -18,9 +18,11 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/internal_channels.h"
+#include "transport/hub/log/names.h"
 #include "transport/hub/log/quota.h"
 #include "transport/hub/log/wait.h"
 #include "transport/hub/options.h"
+#include "transport/hub/publish/pace.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_PUBLISH_PENDING_H
 #define DUN_TRANSPORT_HUB_PUBLISH_PENDING_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 /* For publish.c, which has checked @p. Publishes for @s, whose protocol gets the answer, with @tag.
  * Errors: DUN_E_OVERLOADED; then there will be no answer. The same holds for all below. */

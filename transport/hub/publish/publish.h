@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_PUBLISH_PUBLISH_H
 #define DUN_TRANSPORT_HUB_PUBLISH_PUBLISH_H
 
-#include "transport/hub/session.h"
+#include "transport/hub/conn/session_io.h"
 
 struct publish_request {
     struct hub_publish

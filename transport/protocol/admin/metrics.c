@@ -6,6 +6,7 @@
 #include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/prom.h"
 #include "transport/codec/ws.h"
+#include "transport/hub/conn/backend.h"
 #include "transport/hub/cursor/sub.h"
 #include "transport/protocol/admin/status.h"
 

@@ -1,4 +1,4 @@
-/* Claims of transport/hub/access/namespace.h. */
+/* Claims of transport/hub/state/namespace.h. */
 #include "tests/unit/transport/hub_fixture.h"
 
 static void channels_that_clients_create_are_idle_sooner(void **state)

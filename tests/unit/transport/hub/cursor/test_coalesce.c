@@ -1,6 +1,7 @@
 /* Claims of transport/hub/cursor/coalesce.c: when the messages of a large channel are written. */
 #include "tests/unit/transport/hub_fixture.h"
 #include "transport/codec/payload.h"
+#include "transport/hub/cursor/coalesce.h"
 #include "transport/hub/cursor/cursor.h"
 
 enum { SUBS = 64, WRITE_US = 50, ROUND_US = SUBS * WRITE_US };

@@ -1,5 +1,6 @@
 /* Claims of transport/hub/cursor/conflate.h, and of the hub about last values. */
 #include "newest.h"
+#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/cursor.h"
 
 static struct fx_client *subscriber(struct fx *f, const char *channel)

@@ -1,7 +1,7 @@
-/* transport/hub/access/namespace.h: what clients may do in the channels of a namespace.
+/* transport/hub/state/namespace.h: what clients may do in the channels of a namespace.
  * The options bear the names that Centrifugo gives them. */
-#ifndef DUN_TRANSPORT_HUB_ACCESS_NAMESPACE_H
-#define DUN_TRANSPORT_HUB_ACCESS_NAMESPACE_H
+#ifndef DUN_TRANSPORT_HUB_STATE_NAMESPACE_H
+#define DUN_TRANSPORT_HUB_STATE_NAMESPACE_H
 
 #include "store/deletion.h"
 #include "store/namespace.h"
