@@ -148,8 +148,8 @@ target_sources(dun_protocol PRIVATE ${CMAKE_BINARY_DIR}/openapi.c ${CMAKE_BINARY
 dun_library(dun_disk DIRS transport/disk LINK dun_store)
 dun_library(dun_tls DIRS transport/tls LINK dun_base PkgConfig::OPENSSL PkgConfig::SODIUM Threads::Threads)
 dun_library(dun_net DIRS transport/net LINK dun_hub dun_tls PkgConfig::UV Threads::Threads)
-dun_library(dun_loop DIRS transport/loop LINK dun_protocol dun_net dun_client dun_disk PkgConfig::UV
-            Threads::Threads)
+dun_library(dun_loop DIRS transport/loop transport/loop/report LINK dun_protocol dun_net dun_client dun_disk
+            PkgConfig::UV Threads::Threads)
 dun_library(dun_link DIRS transport/link transport/link/nng transport/link/tcp
             LINK dun_cluster nng::nng PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
 if(DUN_KAFKA)

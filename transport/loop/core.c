@@ -19,9 +19,9 @@
 #include "base/clock.h"
 #include "base/thread.h"
 #include "transport/loop/core_bus.h"
-#include "transport/loop/core_report.h"
 #include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
+#include "transport/loop/report/core_report.h"
 
 #include <sodium.h>
 

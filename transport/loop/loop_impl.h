@@ -5,17 +5,17 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/loop/core_edge.h"
-#include "transport/loop/cpu_watch.h"
 #include "transport/loop/drainer.h"
 #include "transport/loop/feed_health.h"
 #include "transport/loop/feed_relay.h"
 #include "transport/loop/loop.h"
 #include "transport/loop/mail.h"
 #include "transport/loop/members.h"
-#include "transport/loop/page_log.h"
-#include "transport/loop/process.h"
-#include "transport/loop/reports.h"
-#include "transport/loop/sampler.h"
+#include "transport/loop/report/cpu_watch.h"
+#include "transport/loop/report/page_log.h"
+#include "transport/loop/report/process.h"
+#include "transport/loop/report/reports.h"
+#include "transport/loop/report/sampler.h"
 
 #include <stdatomic.h>
 

@@ -9,7 +9,7 @@
 #define DUN_TRANSPORT_LOOP_WORKER_THREAD_H
 
 #include "base/log.h"
-#include "transport/loop/cpu_watch.h"
+#include "transport/loop/report/cpu_watch.h"
 
 #include <uv.h>
 

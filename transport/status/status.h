@@ -66,7 +66,7 @@ struct hub_process {
     uint64_t started_ms; /* since 1970 */
 };
 
-/* A shortage of processor time; see transport/loop/cpu_watch.h. */
+/* A shortage of processor time; see transport/loop/report/cpu_watch.h. */
 struct hub_cpu {
     const char *thread;       /* "core" or "worker"; NULL: there is no shortage */
     uint32_t waiting_percent; /* of its time, that thread waits for a processor */
@@ -107,7 +107,7 @@ struct hub_status {
     /* Filters and users are named only to callers with an API key, as channels and clients are. */
     struct store_backlogs backlogs;
     struct store_state_users state_users;
-    uint64_t owed_lost[STORE_LOSS_CAUSES]; /* lately; see loop/core_owed.h */
+    uint64_t owed_lost[STORE_LOSS_CAUSES]; /* lately; see loop/report/core_owed.h */
     struct hub_shortage shortage;
     struct hub_cpu cpu_short;
     struct hub_links links;

@@ -8,33 +8,33 @@
 #include "transport/hub/state/hub_state.h"
 
 /* name, number on the wire, fields after the type. Other releases rely on both numbers. */
-#define BUS_TYPE_MAP(X)                                                                     \
-    X(BUS_ASK, 1, 5)          /* presence/query.c */                                        \
-    X(BUS_TELL, 2, 13)        /* presence/query.c */                                        \
-    X(BUS_JOIN, 3, 5)         /* presence/join.c */                                         \
-    X(BUS_LEAVE, 4, 5)        /* presence/join.c */                                         \
-    X(BUS_REPORT, 5, 1)       /* loop/reports.c; the core takes it, so no worker gets it */ \
-    X(BUS_RELAY, 6, 2)        /* hub/bus/relay.c */                                         \
-    X(BUS_CENSUS, 7, 4)       /* presence/census.c */                                       \
-    X(BUS_RECOUNT, 8, 1)      /* presence/census.c */                                       \
-    X(BUS_TOLD, 9, 1)         /* presence/webhook.c */                                      \
-    X(BUS_SOLE, 10, 3)        /* presence/sole.c */                                         \
-    X(BUS_ROUTED, 11, 3)      /* hub/bus/router.c, in the core */                           \
-    X(BUS_RECEIPT, 12, 6)     /* from hub/bus/router.c to presence/query.c */               \
-    X(BUS_DELEGATE, 13, 5)    /* presence/delegate.c */                                     \
-    X(BUS_RESULT, 14, 7)      /* presence/delegate.c */                                     \
-    X(BUS_VIEW_ASK, 15, 3)    /* protocol/admin/view.c; for the admin listener only */      \
-    X(BUS_VIEW_PART, 16, 4)   /* likewise */                                                \
-    X(BUS_PROBE, 17, 4)       /* presence/window.c */                                       \
-    X(BUS_ECHO, 18, 4)        /* likewise */                                                \
-    X(BUS_PENDING, 19, 4)     /* presence/delegate.c */                                     \
-    X(BUS_EVICT, 20, 1)       /* from presence/directory.c to presence/sole.c */            \
-    X(BUS_CLOCK, 21, 1)       /* presence/sole.c */                                         \
-    X(BUS_STOP_ASK, 22, 2)    /* protocol/admin/stop_poll.c */                              \
-    X(BUS_STOP_REPLY, 23, 3)  /* likewise; for the admin listener only */                   \
-    X(BUS_DRAIN_ASK, 24, 3)   /* protocol/api/api_drain.c */                                \
-    X(BUS_DRAIN_REPLY, 25, 3) /* likewise; for the workers and the admin listener */        \
-    X(BUS_RELAY_ASK, 26, 2)   /* hub/bus/relay.c */                                         \
+#define BUS_TYPE_MAP(X)                                                                            \
+    X(BUS_ASK, 1, 5)          /* presence/query.c */                                               \
+    X(BUS_TELL, 2, 13)        /* presence/query.c */                                               \
+    X(BUS_JOIN, 3, 5)         /* presence/join.c */                                                \
+    X(BUS_LEAVE, 4, 5)        /* presence/join.c */                                                \
+    X(BUS_REPORT, 5, 1)       /* loop/report/reports.c; the core takes it, so no worker gets it */ \
+    X(BUS_RELAY, 6, 2)        /* hub/bus/relay.c */                                                \
+    X(BUS_CENSUS, 7, 4)       /* presence/census.c */                                              \
+    X(BUS_RECOUNT, 8, 1)      /* presence/census.c */                                              \
+    X(BUS_TOLD, 9, 1)         /* presence/webhook.c */                                             \
+    X(BUS_SOLE, 10, 3)        /* presence/sole.c */                                                \
+    X(BUS_ROUTED, 11, 3)      /* hub/bus/router.c, in the core */                                  \
+    X(BUS_RECEIPT, 12, 6)     /* from hub/bus/router.c to presence/query.c */                      \
+    X(BUS_DELEGATE, 13, 5)    /* presence/delegate.c */                                            \
+    X(BUS_RESULT, 14, 7)      /* presence/delegate.c */                                            \
+    X(BUS_VIEW_ASK, 15, 3)    /* protocol/admin/view.c; for the admin listener only */             \
+    X(BUS_VIEW_PART, 16, 4)   /* likewise */                                                       \
+    X(BUS_PROBE, 17, 4)       /* presence/window.c */                                              \
+    X(BUS_ECHO, 18, 4)        /* likewise */                                                       \
+    X(BUS_PENDING, 19, 4)     /* presence/delegate.c */                                            \
+    X(BUS_EVICT, 20, 1)       /* from presence/directory.c to presence/sole.c */                   \
+    X(BUS_CLOCK, 21, 1)       /* presence/sole.c */                                                \
+    X(BUS_STOP_ASK, 22, 2)    /* protocol/admin/stop_poll.c */                                     \
+    X(BUS_STOP_REPLY, 23, 3)  /* likewise; for the admin listener only */                          \
+    X(BUS_DRAIN_ASK, 24, 3)   /* protocol/api/api_drain.c */                                       \
+    X(BUS_DRAIN_REPLY, 25, 3) /* likewise; for the workers and the admin listener */               \
+    X(BUS_RELAY_ASK, 26, 2)   /* hub/bus/relay.c */                                                \
     X(BUS_RELAY_TAKEN, 27, 1) /* likewise */
 
 enum bus_type {

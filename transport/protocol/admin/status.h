@@ -16,7 +16,7 @@ enum { STATUS_REPORT_MAX = 4096 /* bytes; other peers ignore a longer report */ 
  * {"name":"n2","state":"dead","missing":"dead"}],...}. A voter without a report has sent none for
  * some seconds. */
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
-/* What this peer says of itself, for the others; see loop/reports.h. */
+/* What this peer says of itself, for the others; see loop/report/reports.h. */
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
 /* The verdict that status_write() would include. The caller ends it with health_deinit(). */
 void status_judge(const struct hub *h, const struct hub_status *st, struct health *out);

@@ -1,8 +1,8 @@
-/* transport/loop/core_shortage.h: finds and logs the namespaces that lose history to a full store.
+/* transport/loop/report/core_shortage.h: finds and logs the namespaces that lose history to a full store.
  * Why: their returning clients may be told of gaps. A namespace that only keeps to its own max_memory
  * does what it was told, so it does not count. */
-#ifndef DUN_TRANSPORT_LOOP_CORE_SHORTAGE_H
-#define DUN_TRANSPORT_LOOP_CORE_SHORTAGE_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_CORE_SHORTAGE_H
+#define DUN_TRANSPORT_LOOP_REPORT_CORE_SHORTAGE_H
 
 #include "transport/status/status.h"
 

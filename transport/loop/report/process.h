@@ -1,8 +1,8 @@
-/* transport/loop/process.h: what the system says of this process.
+/* transport/loop/report/process.h: what the system says of this process.
  * Why a thread: the only way to count open files is to list them, and strangers at a peer port
  * can make that list too long for a worker. */
-#ifndef DUN_TRANSPORT_LOOP_PROCESS_H
-#define DUN_TRANSPORT_LOOP_PROCESS_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_PROCESS_H
+#define DUN_TRANSPORT_LOOP_REPORT_PROCESS_H
 
 #include "transport/status/status.h"
 

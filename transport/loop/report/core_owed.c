@@ -1,5 +1,5 @@
-/* transport/loop/core_owed.c: see the header. */
-#include "transport/loop/core_owed.h"
+/* transport/loop/report/core_owed.c: see the header. */
+#include "transport/loop/report/core_owed.h"
 
 #include "transport/codec/utf8.h"
 

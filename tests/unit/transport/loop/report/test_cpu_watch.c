@@ -1,5 +1,5 @@
-/* tests/unit/transport/loop/test_cpu_watch.c: when a peer counts as short of processor time. */
-#include "transport/loop/cpu_watch.h"
+/* tests/unit/transport/loop/report/test_cpu_watch.c: when a peer counts as short of processor time. */
+#include "transport/loop/report/cpu_watch.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
-/* transport/loop/sampler.h: finds the busiest channels, but only while an operator looks at them.
+/* transport/loop/report/sampler.h: finds the busiest channels, but only while an operator looks at them.
  * At other times a batch of messages costs one atomic load. Any thread. */
-#ifndef DUN_TRANSPORT_LOOP_SAMPLER_H
-#define DUN_TRANSPORT_LOOP_SAMPLER_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_SAMPLER_H
+#define DUN_TRANSPORT_LOOP_REPORT_SAMPLER_H
 
 #include "cluster/node.h"
 #include "transport/status/busiest.h"

@@ -1,8 +1,8 @@
-/* transport/loop/core_owed.h: finds and logs the recent losses of messages that MQTT sessions were owed.
+/* transport/loop/report/core_owed.h: finds and logs the recent losses of messages that MQTT sessions were owed.
  * Why: MQTT cannot tell a client of a gap, and a loss takes only a moment. So it stays in the status for long
  * enough to raise an alert. */
-#ifndef DUN_TRANSPORT_LOOP_CORE_OWED_H
-#define DUN_TRANSPORT_LOOP_CORE_OWED_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_CORE_OWED_H
+#define DUN_TRANSPORT_LOOP_REPORT_CORE_OWED_H
 
 #include "transport/status/status.h"
 

@@ -1,4 +1,4 @@
-/* Claims of transport/loop/process.h. */
+/* Claims of transport/loop/report/process.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "transport/loop/process.h"
+#include "transport/loop/report/process.h"
 
 #include <time.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-/* transport/loop/core_report.h: what the core reports to the workers and the log.
+/* transport/loop/report/core_report.h: what the core reports to the workers and the log.
  * Why: workers answer /readyz, /metrics and info from a copy of the core's status, and the operator
  * finds in the log why a peer is not ready or what it lacks.
  *
@@ -18,15 +18,15 @@
  * (1) loop.readable changes before WORKER_SERVICE is sent, and is false before anything makes the
  *     store unfit for reading.
  * Threads: that of the core at the time. The copy is under loop.status_lock. */
-#ifndef DUN_TRANSPORT_LOOP_CORE_REPORT_H
-#define DUN_TRANSPORT_LOOP_CORE_REPORT_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_CORE_REPORT_H
+#define DUN_TRANSPORT_LOOP_REPORT_CORE_REPORT_H
 
-#include "transport/loop/core_absence.h"
 #include "transport/loop/core_change.h"
-#include "transport/loop/core_owed.h"
-#include "transport/loop/core_shortage.h"
-#include "transport/loop/core_traffic.h"
 #include "transport/loop/loop.h"
+#include "transport/loop/report/core_absence.h"
+#include "transport/loop/report/core_owed.h"
+#include "transport/loop/report/core_shortage.h"
+#include "transport/loop/report/core_traffic.h"
 
 /* Room for the names and causes of all voters. */
 enum { CORE_MISSING_TEXT_MAX = DUN_VOTERS_MAX * (DUN_NAME_MAX + 24) + 32 };

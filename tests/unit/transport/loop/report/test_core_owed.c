@@ -1,5 +1,5 @@
-/* tests/unit/transport/loop/test_core_owed.c: for how long a loss of owed messages is reported. */
-#include "transport/loop/core_owed.h"
+/* tests/unit/transport/loop/report/test_core_owed.c: for how long a loss of owed messages is reported. */
+#include "transport/loop/report/core_owed.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* transport/loop/core_absence.c: see the header. */
-#include "transport/loop/core_absence.h"
+/* transport/loop/report/core_absence.c: see the header. */
+#include "transport/loop/report/core_absence.h"
 
 #include <stdio.h>
 

@@ -1,13 +1,13 @@
-/* transport/loop/core_absence.h: tells missing voters that still run from those that are gone.
+/* transport/loop/report/core_absence.h: tells missing voters that still run from those that are gone.
  * Why: to the node, a voter that cannot read its packets looks dead. An operator who believes that,
  * and forces a change of voters, splits the cluster. Only the links see that its packets still come.
  * Anybody can send a packet with another key, so this changes messages, and no decision.
  * Threads: that of the core at the time. */
-#ifndef DUN_TRANSPORT_LOOP_CORE_ABSENCE_H
-#define DUN_TRANSPORT_LOOP_CORE_ABSENCE_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_CORE_ABSENCE_H
+#define DUN_TRANSPORT_LOOP_REPORT_CORE_ABSENCE_H
 
 #include "transport/link/link_ops.h"
-#include "transport/loop/core_traffic.h"
+#include "transport/loop/report/core_traffic.h"
 
 struct absent_voter {
     struct node_missing missing; /* as the node reports it */

@@ -1,9 +1,9 @@
-/* transport/loop/core_traffic.h: what the core sends to each voter and hears from it.
+/* transport/loop/report/core_traffic.h: what the core sends to each voter and hears from it.
  * Why: a link may be dead in one direction or on one plane only, and the totals of all links do
  * not show that. Only voters are counted, so strangers cannot make this grow.
  * Threads: that of the core at the time. */
-#ifndef DUN_TRANSPORT_LOOP_CORE_TRAFFIC_H
-#define DUN_TRANSPORT_LOOP_CORE_TRAFFIC_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_CORE_TRAFFIC_H
+#define DUN_TRANSPORT_LOOP_REPORT_CORE_TRAFFIC_H
 
 #include "transport/status/status.h"
 

@@ -1,10 +1,10 @@
-/* transport/loop/reports.h: what each peer says of itself, at every other peer.
+/* transport/loop/report/reports.h: what each peer says of itself, at every other peer.
  * Why: an operator who reaches one peer wants to see all. SWIM knows who lives, but not their
  * clients, groups or troubles. So each peer sends a short JSON object to all others once a second,
  * and the last one of each is kept. Nothing here looks into it. Any thread. The caller passes the
  * time. */
-#ifndef DUN_TRANSPORT_LOOP_REPORTS_H
-#define DUN_TRANSPORT_LOOP_REPORTS_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_REPORTS_H
+#define DUN_TRANSPORT_LOOP_REPORT_REPORTS_H
 
 #include "base/buf.h"
 #include "base/limits.h"

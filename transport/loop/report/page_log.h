@@ -1,9 +1,9 @@
-/* transport/loop/page_log.h: logs the requests of web pages that are refused, each cause at most
+/* transport/loop/report/page_log.h: logs the requests of web pages that are refused, each cause at most
  * every 30 s.
  * Why: a browser shows only "403", and hides the text of the response from the page.
  * Threads: any. */
-#ifndef DUN_TRANSPORT_LOOP_PAGE_LOG_H
-#define DUN_TRANSPORT_LOOP_PAGE_LOG_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_PAGE_LOG_H
+#define DUN_TRANSPORT_LOOP_REPORT_PAGE_LOG_H
 
 #include "base/log.h"
 #include "transport/hub/hub.h"

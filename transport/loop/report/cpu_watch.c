@@ -1,5 +1,5 @@
-/* transport/loop/cpu_watch.c: see the header. Source of the fields: Linux's sched-stats.rst. */
-#include "transport/loop/cpu_watch.h"
+/* transport/loop/report/cpu_watch.c: see the header. Source of the fields: Linux's sched-stats.rst. */
+#include "transport/loop/report/cpu_watch.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,12 +1,12 @@
-/* transport/loop/cpu_watch.h: finds out whether this peer is short of processor time.
+/* transport/loop/report/cpu_watch.h: finds out whether this peer is short of processor time.
  * Why: such a peer keeps its clients (cluster/service.h), and the operator must learn why it is slow.
  * A thread is short if it hardly ever sleeps, so that it either runs or waits for a processor. That
  * one measure covers too much work, a busy host and a container's limit. A process that is stopped,
  * or waits for its disk, is not short. Without /proc/PID/schedstat, no peer is.
  * To move a crowd of clients would overwhelm a busy host. So for a peer with a crowd, long waits count as
  * a shortage even if the thread has little to do. They cause no finding. */
-#ifndef DUN_TRANSPORT_LOOP_CPU_WATCH_H
-#define DUN_TRANSPORT_LOOP_CPU_WATCH_H
+#ifndef DUN_TRANSPORT_LOOP_REPORT_CPU_WATCH_H
+#define DUN_TRANSPORT_LOOP_REPORT_CPU_WATCH_H
 
 #include "transport/loop/loop.h"
 

@@ -1,5 +1,5 @@
-/* transport/loop/core_traffic.c: see the header. */
-#include "transport/loop/core_traffic.h"
+/* transport/loop/report/core_traffic.c: see the header. */
+#include "transport/loop/report/core_traffic.h"
 
 #include "base/assert.h"
 

@@ -1,5 +1,5 @@
-/* Claims of transport/loop/reports.h. */
-#include "transport/loop/reports.h"
+/* Claims of transport/loop/report/reports.h. */
+#include "transport/loop/report/reports.h"
 
 #include "base/assert.h"
 #include "base/mp.h"

@@ -1,5 +1,5 @@
-/* transport/loop/page_log.c: see the header. */
-#include "transport/loop/page_log.h"
+/* transport/loop/report/page_log.c: see the header. */
+#include "transport/loop/report/page_log.h"
 
 #include "base/clock.h"
 #include "transport/codec/utf8.h"

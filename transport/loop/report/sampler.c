@@ -1,5 +1,5 @@
-/* transport/loop/sampler.c: see the header. */
-#include "transport/loop/sampler.h"
+/* transport/loop/report/sampler.c: see the header. */
+#include "transport/loop/report/sampler.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

@@ -1,5 +1,5 @@
-/* transport/loop/process.c: see the header. Source of the fields: proc(5). */
-#include "transport/loop/process.h"
+/* transport/loop/report/process.c: see the header. Source of the fields: proc(5). */
+#include "transport/loop/report/process.h"
 
 #include "base/assert.h"
 #include "base/clock.h"

@@ -1,5 +1,5 @@
-/* transport/loop/core_report.c: see the header. */
-#include "transport/loop/core_report.h"
+/* transport/loop/report/core_report.c: see the header. */
+#include "transport/loop/report/core_report.h"
 
 #include "base/addr.h"
 #include "base/assert.h"

@@ -1,5 +1,5 @@
-/* transport/loop/core_shortage.c: see the header. */
-#include "transport/loop/core_shortage.h"
+/* transport/loop/report/core_shortage.c: see the header. */
+#include "transport/loop/report/core_shortage.h"
 
 #include <inttypes.h>
 

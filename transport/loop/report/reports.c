@@ -1,5 +1,5 @@
-/* transport/loop/reports.c: see the header. */
-#include "transport/loop/reports.h"
+/* transport/loop/report/reports.c: see the header. */
+#include "transport/loop/report/reports.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
