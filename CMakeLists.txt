@@ -157,8 +157,9 @@ if(DUN_KAFKA)
               LINK dun_store dun_codec PkgConfig::RDKAFKA Threads::Threads)
   if(DUN_SANITIZE MATCHES thread)
     set(rdkafka_dir ${CMAKE_BINARY_DIR}/librdkafka)
-    add_custom_command(OUTPUT ${rdkafka_dir}/librdkafka.so.1 DEPENDS ${CMAKE_SOURCE_DIR}/tests/tsan_librdkafka
-                       COMMAND ${CMAKE_SOURCE_DIR}/tests/tsan_librdkafka ${rdkafka_dir})
+    add_custom_command(OUTPUT ${rdkafka_dir}/librdkafka.so.1
+                       DEPENDS ${CMAKE_SOURCE_DIR}/tests/sanitizers/tsan_librdkafka
+                       COMMAND ${CMAKE_SOURCE_DIR}/tests/sanitizers/tsan_librdkafka ${rdkafka_dir})
     add_custom_target(tsan_librdkafka DEPENDS ${rdkafka_dir}/librdkafka.so.1)
     add_dependencies(dun_kafka tsan_librdkafka)
     list(APPEND CMAKE_BUILD_RPATH ${rdkafka_dir})

@@ -1,6 +1,6 @@
 /* store/feed_rules.h: the seeded faults of the rule "a client gets every record that the source
  * still has, once and in order".
- * Why: as in rules.h. The model test of feeds (tests/feed) switches each one on, and must find it.
+ * Why: as in rules.h. The model test of feeds (tests/sim/hub/feed) switches each one on, and must find it.
  * They are here because the store, the hub, an edge's voter and Kafka's backfill all keep that
  * rule. */
 #ifndef DUN_STORE_FEED_RULES_H

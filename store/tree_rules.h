@@ -1,5 +1,5 @@
 /* store/tree_rules.h: the rules that the guarantees of trees and patterns rest on, one function each.
- * Why: as in rules.h. The model test of trees (tests/tree) breaks each one, and must find what follows.
+ * Why: as in rules.h. The model test of trees (tests/sim/hub/tree) breaks each one, and must find what follows.
  * The simulator cannot, because it has no hubs and no subscribers. */
 #ifndef DUN_STORE_TREE_RULES_H
 #define DUN_STORE_TREE_RULES_H

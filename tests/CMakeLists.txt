@@ -1,4 +1,4 @@
-include(register.cmake)
+include(harness/register.cmake)
 
 # ThreadSanitizer has nothing to find in these, which know no threads, and takes minutes for it.
 set(one_thread "^(store|cluster|transport/(codec|hub|presence|protocol|status))")
@@ -155,15 +155,15 @@ if(NODE AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
 endif()
 
 if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND TARGET dunlind)
-  dun_test(build/hardened unit 100 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hardened
+  dun_test(build/hardened unit 100 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/release/hardened
            $<TARGET_FILE:dunlind> $<TARGET_FILE:dunlin> $<TARGET_FILE:dunlin-bench>)
 endif()
 
 if(NOT DUN_SANITIZE MATCHES "thread") # these have none
   add_subdirectory(sim)
-  dun_library(dun_test_model DIRS tests/model_lib LINK dun_protocol)
-  add_subdirectory(feed)
-  add_subdirectory(tree)
+  dun_library(dun_test_model DIRS tests/sim/hub LINK dun_protocol)
+  add_subdirectory(sim/hub/feed)
+  add_subdirectory(sim/hub/tree)
   add_subdirectory(fuzz)
 endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/CMakeLists.txt)
@@ -182,15 +182,16 @@ if(DUN_SANITIZE OR DUN_COVERAGE)
 endif()
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 
-dun_test(package/deb package 600 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/package/package ${CMAKE_BINARY_DIR})
-dun_test(package/completion package 100 COMMAND ${here}/package/completion ${CMAKE_BINARY_DIR})
-dun_test(package/build-number package 100 COMMAND ${here}/package/build-number)
+dun_test(package/deb package 600 LOAD 4 ONLINE LOCK cgroups
+         COMMAND ${here}/release/package/package ${CMAKE_BINARY_DIR})
+dun_test(package/completion package 100 COMMAND ${here}/release/package/completion ${CMAKE_BINARY_DIR})
+dun_test(package/build-number package 100 COMMAND ${here}/release/package/build-number)
 dun_test(release/surface release 300 LOAD 2 COMMAND ${NODE} ${here}/release/surface.mjs)
 dun_test(release/tarball release 300 LOAD 2 COMMAND ${here}/release/tarball)
 dun_test(release/workflow release 300 ONLINE COMMAND ${here}/release/workflow)
 dun_test(release/files release 3600 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/release/files)
 dun_test(release/bundles release 3600 ALONE ONLINE LONG COMMAND ${here}/release/bundles)
-dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
+dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/platform/production/production)
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
 if(DUN_KAFKA) # the chart knows the keys for Kafka too

@@ -1,4 +1,4 @@
-# scripts/lib/passed.sh: decides for which runs a pass that tests/resumable has recorded is valid. Sourced, not run.
+# scripts/lib/passed.sh: decides for which runs a pass that tests/harness/resumable has recorded is valid. Sourced, not run.
 # shellcheck shell=bash
 
 # Prints git's hash of the files as they are now, with uncommitted changes and new files.
@@ -25,7 +25,7 @@ passed_settings() {
     } | sha256sum | cut -c -16
 }
 
-# From now on, tests/resumable records passes. Call it in the repository's root, before anything is built.
+# From now on, tests/harness/resumable records passes. Call it in the repository's root, before anything is built.
 passed_begin() {
     local stamp tree
     if [[ -e .git ]] && stamp=$(passed_stamp) && tree=$(passed_tree); then

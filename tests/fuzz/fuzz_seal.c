@@ -5,7 +5,7 @@
  * with a changed reply to its offer. */
 #include "base/name.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/seal_buf.h"
+#include "tests/lib/seal_buf.h"
 #include "transport/link/cipher.h"
 
 #include <sodium.h>

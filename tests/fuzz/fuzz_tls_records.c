@@ -3,7 +3,7 @@
  * whether the input arrives whole or byte by byte.
  * The input is a list of: a byte of kind and length, and so many bytes. */
 #include "tests/fuzz/fuzz.h"
-#include "tests/tls_sender.h"
+#include "tests/lib/tls_sender.h"
 
 enum kind { SEALED, DATA, UPDATE, RAW };
 

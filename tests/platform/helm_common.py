@@ -17,7 +17,7 @@ def helm(*words):
 
 def previous_chart(commit=None):
     """Unpacks the chart of a commit, by default that of the previous release."""
-    commit = commit or (REPOSITORY / "tests/previous_release").read_text().strip()
+    commit = commit or (REPOSITORY / "tests/release/previous_release").read_text().strip()
     folder = WORK / f"chart-{commit}"
     folder.mkdir(exist_ok=True)
     run("git", "-C", REPOSITORY, "archive", f"--output={folder}.tar", f"{commit}:deploy/helm/dunlin")

@@ -15,7 +15,7 @@ story('the build has the surface of every recorded release', async () => {
   const facts = await observe({ source, bin: binDir });
   const lost = [];
   const names = readdirSync(folder);
-  const previous = readFileSync(join(source, 'tests/previous_release'), 'utf8').slice(0, 7);
+  const previous = readFileSync(join(source, 'tests/release/previous_release'), 'utf8').slice(0, 7);
   const texts = names.map((name) => readFileSync(join(folder, name), 'utf8'));
   assert.ok(
     texts.some((text) => text.includes(`record.mjs ${previous}`)),

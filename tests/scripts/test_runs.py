@@ -13,7 +13,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = [".ci/run", "CMakePresets.json", "scripts/test", "scripts/test_report", "scripts/lib/build.sh",
-          "scripts/lib/passed.sh", "tests/register.cmake", "tests/resumable"]
+          "scripts/lib/passed.sh", "tests/harness/register.cmake", "tests/harness/resumable"]
 # Every build, test and job is this program. It logs its name, and runs the commands that a test case has left for it.
 STEP = """#!/bin/sh
 cd "$(dirname "$0")"
@@ -22,7 +22,7 @@ echo "$1" >>build/log
 [ ! -f "build/on-$1" ] || . "build/on-$1"
 """
 TESTS = """
-include(register.cmake)
+include(harness/register.cmake)
 set(step ${CMAKE_SOURCE_DIR}/step)
 get_filename_component(build ${CMAKE_BINARY_DIR} NAME)
 add_custom_target(dunlind ALL ${step} ${build}-build)
@@ -50,10 +50,10 @@ FILES = {
     'packages_die() { echo "$*"; exit 1; }; nproc() { echo 2; }\n',
     "scripts/lib/tools.sh": "tools_node_modules() { :; }; tools_first() { :; }; tools_all() { ./step tools; }\n",
     "tests/CMakeLists.txt": TESTS,
-    "tests/areas.txt": "one early\ntwo late\n",
+    "tests/harness/areas.txt": "one early\ntwo late\n",
     "tests/isolated": '#!/bin/sh\nexec "$@"\n',
-    "tests/skips.toml": '[[skip]]\ntest = "early"\nsays = "no ruby"\nreason = "It is optional."\n',
-    "tests/times.txt": "",
+    "tests/harness/skips.toml": '[[skip]]\ntest = "early"\nsays = "no ruby"\nreason = "It is optional."\n',
+    "tests/harness/times.txt": "",
 }
 GATE = [f"{preset}-{test}" for preset in ("release", "asan", "tsan") for test in ("unit", "sim")]
 GATE += ["early", "late", "measure", "lint"]

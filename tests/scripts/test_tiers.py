@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-AREAS = set(re.findall(r"(?m)^[a-z]+", (ROOT / "tests/areas.txt").read_text()))
+AREAS = set(re.findall(r"(?m)^[a-z]+", (ROOT / "tests/harness/areas.txt").read_text()))
 
 
 def run(*command):
@@ -57,7 +57,7 @@ class Tiers(unittest.TestCase):
 
     def test_every_test_has_an_area(self):
         without = set(self.tests) - self.labelled(*(f"area:{area}" for area in AREAS))
-        self.assertEqual(without, set(), "add these to tests/areas.txt")
+        self.assertEqual(without, set(), "add these to tests/harness/areas.txt")
         self.assertEqual([area for area in AREAS if not self.labelled(f"area:{area}")], [])
 
     def test_areas_choose_their_tests_with_the_long_ones(self):
@@ -72,7 +72,7 @@ class Tiers(unittest.TestCase):
         self.assertIn(f"Unknown area: kafkas. The areas are: {' '.join(sorted(AREAS))}\n", done.stderr)
 
     def test_the_cost_is_the_measured_time(self):
-        times = dict(re.findall(r"(?m)^(\w+ \S+) (\d+)$", (ROOT / "tests/times.txt").read_text()))
+        times = dict(re.findall(r"(?m)^(\w+ \S+) (\d+)$", (ROOT / "tests/harness/times.txt").read_text()))
         measured = {name: float(seconds) for name, seconds in times.items() if name in self.tests}
         self.assertTrue(measured)
         self.assertEqual({name: self.tests[name]["COST"] for name in measured}, measured)

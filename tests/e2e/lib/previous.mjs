@@ -1,5 +1,5 @@
 // Programs of earlier commits, built from the history of the repository, since no package of them
-// need be at hand. tests/previous_release names the last release: change it at each release.
+// need be at hand. tests/release/previous_release names the last release: change it at each release.
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { binDir } from './env.mjs';
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
-const commit = readFileSync(join(root, 'tests/previous_release'), 'utf8').trim();
+const commit = readFileSync(join(root, 'tests/release/previous_release'), 'utf8').trim();
 const SKIPPED = 77;
 
 /** Release 0.3.0 knows only format level 1, so a cluster that it founds has that level. */

@@ -9,7 +9,7 @@ import { freePort, run, scratchDir, story } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
 const SOON = 60_000;
-const oldSeccomp = fileURLToPath(new URL('../../old_seccomp', import.meta.url));
+const oldSeccomp = fileURLToPath(new URL('../old_seccomp', import.meta.url));
 const ended = (it) => within('the program ends', SOON, it.exited);
 
 /** Starts a lone voter through the command @wrapper, and waits until it is ready or has ended. */

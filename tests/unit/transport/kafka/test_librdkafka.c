@@ -1,4 +1,4 @@
-/* Provokes the races in librdkafka's statistics that tests/tsan_librdkafka corrects. Without a
+/* Provokes the races in librdkafka's statistics that tests/sanitizers/tsan_librdkafka corrects. Without a
  * correction, ThreadSanitizer reports one here in about every other run, and elsewhere rarely. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Links on loopback: what is sent arrives whole, once and in order, or is refused and counted. */
 #include "base/assert.h"
-#include "tests/seal_buf.h"
+#include "tests/lib/seal_buf.h"
 #include "tests/unit/dies.h"
 #include "tests/unit/transport/link/peer.h"
 

@@ -1,6 +1,6 @@
 /* Strangers at a peer port: they are closed in time and keep no peer out; peers are never closed.
  */
-#include "tests/seal_buf.h"
+#include "tests/lib/seal_buf.h"
 #include "tests/unit/transport/link/peer.h"
 #include "transport/link/nng/link_gate.h"
 

@@ -1,6 +1,6 @@
 /* The envelope opens only if untouched, for its recipient, under a shared key, and once. */
 #include "base/assert.h"
-#include "tests/seal_buf.h"
+#include "tests/lib/seal_buf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

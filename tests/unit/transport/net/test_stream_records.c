@@ -1,7 +1,7 @@
 /* A stream_tls and what it becomes, with OpenSSL as the client, over a pair of sockets. */
 #include "base/assert.h"
 #include "base/buf.h"
-#include "tests/tls_sender.h"
+#include "tests/lib/tls_sender.h"
 #include "transport/net/stream.h"
 #include "transport/tls/tls_records.h"
 #include "transport/tls/tls_server.h"

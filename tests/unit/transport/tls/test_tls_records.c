@@ -1,6 +1,6 @@
 /* Records that no library sends. test_stream_records.c has the usual ones, from OpenSSL. */
 #include "base/assert.h"
-#include "tests/tls_sender.h"
+#include "tests/lib/tls_sender.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

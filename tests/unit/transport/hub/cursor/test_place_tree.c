@@ -1,4 +1,4 @@
-/* A subscriber of one channel of a tree, when a mark lies above that channel. tests/tree has the rest. */
+/* A subscriber of one channel of a tree, when a mark lies above that channel. tests/sim/hub/tree has the rest. */
 #include "tests/unit/transport/hub_fixture.h"
 
 static const struct hub_namespace namespaces[] = {
