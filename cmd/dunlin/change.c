@@ -8,9 +8,6 @@
 #include "cluster/format.h"
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/server_api.h"
-#include "cmd/dunlin/table.h"
-#include "transport/client/client_http.h"
-#include "transport/codec/json_obj.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -22,21 +19,15 @@ enum { ANSWER_MS = 10000, POLL_MS = 100, RETRY_MS = 500, PROGRESS_MS = 1000 };
 
 struct run {
     const struct change_request *request;
-    const struct args_server *s;
-    const char *command; /* in messages */
-    struct client_servers servers;
-    struct dun_buf body, answer;
+    struct server_api api;
+    struct dun_buf body;
     uint64_t id;             /* of the change, if the cluster has given one */
     struct dun_buf to, from; /* the voters after and before, as text with a NUL */
-    struct client_http_result http;
-    struct client_http_text text;
-    struct dun_slice result;      /* in `answer`; empty: the request failed */
-    char why[2 * CLIENT_WHY_MAX]; /* then this says how */
 };
 
 static bool is_done(const struct run *r)
 {
-    return field_is_true(r->result, "done");
+    return field_is_true(r->api.result, "done");
 }
 
 static void write_names(struct json_obj *o, const char *key, const char *names)
@@ -65,53 +56,38 @@ static void write_request(struct dun_buf *b, const struct change_request *q, uin
     json_obj_end(&o);
 }
 
-/* Fills in r->why, and returns the exit status. */
-static int explain(struct run *r, struct dun_slice error)
+static void explain_refusal(struct server_api *a)
 {
-    const struct client_http_result *h = &r->http;
-    char prose[PROSE_SIZE];
-    struct dun_slice detail = dun_slice_str(table_prose(error, "detail", prose));
-    if (h->e != DUN_OK) {
-        (void)snprintf(r->why, sizeof r->why, "no server answered; %s", h->why);
-        return h->unknown && !r->request->dry_run ? EXIT_UNKNOWN : EXIT_UNAVAILABLE;
-    }
-    if (h->status == 401)
-        (void)snprintf(r->why, sizeof r->why, "%s " SERVER_API_NEEDS_KEY, h->url);
-    else if (h->status == 403 && detail.len == 0)
-        (void)snprintf(r->why, sizeof r->why,
-                       "%s answers HTTP 403; with api.client_ca, run this on that peer's host",
-                       h->url);
-    else if (h->status == 405 || dun_slice_is(field(error, "code"), "104"))
-        (void)snprintf(r->why, sizeof r->why,
-                       "%s runs a release without this command; upgrade one release at a time, as "
-                       "docs/run/upgrading.md says",
-                       h->url);
-    else if (detail.len > 0)
-        (void)snprintf(r->why, sizeof r->why, "%s refuses: %.*s", h->url, (int)detail.len,
-                       (const char *)detail.data);
+    const struct client_http_result *h = &a->http;
+    if (h->status == 403 && a->detail[0] == '\0')
+        server_api_explain(
+            a, "%s answers HTTP 403; with api.client_ca, run this on that peer's host", h->url);
+    else if (h->status == 405 || dun_slice_is(field(a->error, "code"), "104"))
+        server_api_explain(
+            a,
+            "%s runs a release without this command; upgrade one release at a time, as "
+            "docs/run/upgrading.md says",
+            h->url);
+    else if (a->detail[0] != '\0')
+        server_api_explain(a, "%s refuses: %s", h->url, a->detail);
     else
-        (void)snprintf(r->why, sizeof r->why, "%s answers HTTP %d; is it a peer's admin port?",
-                       h->url, h->status);
-    return EXIT_REFUSED;
+        server_api_explain(a, "%s answers HTTP %d; is it a peer's admin port?", h->url, h->status);
 }
 
-static int send_request(struct run *r, uint32_t max_ms)
+static int send_request(struct run *r, uint32_t max_ms, bool changes)
 {
     write_request(&r->body, r->request, r->id);
-    const struct client_http_options o = {.servers = &r->servers,
-                                          .method = "POST",
-                                          .path = r->request->upgrade ? "/api/cluster_upgrade"
-                                                                      : "/api/voters_change",
-                                          .body = dun_buf_view(&r->body),
-                                          .api_key = r->s->api_key,
-                                          .max_ms = max_ms};
-    r->answer.len = 0;
-    client_http_run(&o, &r->http, &r->answer, &r->text);
-    bool object = r->http.e == DUN_OK && json_check_type(r->http.body, JSON_OBJECT) == DUN_OK;
-    if (!object) r->http.body = dun_slice("", 0);
-    r->result = field(r->http.body, "result");
-    if (r->result.len > 0) r->id = field_u64(r->result, "id");
-    return r->result.len > 0 ? EXIT_FINE : explain(r, field(r->http.body, "error"));
+    const struct server_api_call call = {.method = r->request->upgrade ? "cluster_upgrade"
+                                                                       : "voters_change",
+                                         .body = dun_buf_view(&r->body),
+                                         .changes = changes,
+                                         .max_ms = max_ms};
+    int status = server_api_send(&r->api, &call);
+    if (status == EXIT_FINE)
+        r->id = field_u64(r->api.result, "id");
+    else if (r->api.why[0] == '\0')
+        explain_refusal(&r->api);
+    return status;
 }
 
 /* Once the change is accepted, other refusals may pass: the peer restarts, or a voter is away. */
@@ -120,7 +96,7 @@ static bool is_refused_for_good(const struct run *r)
     static const char *const codes[] = {
         "cancelled:",     "abandoned:", "overtaken:",     "too_late:",
         "unknown_voter:", "too_many:",  "weaker_storage:"};
-    struct dun_slice detail = field_text(field(r->http.body, "error"), "detail");
+    struct dun_slice detail = field_text(r->api.error, "detail");
     for (size_t i = 0; i < DUN_COUNT(codes); i++)
         if (dun_slice_starts(detail, codes[i])) return true;
     return false;
@@ -129,31 +105,31 @@ static bool is_refused_for_good(const struct run *r)
 static int follow(struct run *r)
 {
     uint64_t now = dun_clock_mono_ms(), end = now + r->request->timeout_ms, said_ms = now;
-    char said[sizeof r->why] = "";
+    char said[sizeof r->api.why] = "";
     while (!is_done(r)) {
         if (now >= end)
             return args_fail(EXIT_UNKNOWN,
                              "%s: not done after %g s (%s). The change may still go on: "
                              "see dunlin status, and repeat this command",
-                             r->command, (double)r->request->timeout_ms / 1000, r->why);
-        (void)usleep((r->result.len > 0 ? POLL_MS : RETRY_MS) * 1000);
+                             r->api.command, (double)r->request->timeout_ms / 1000, r->api.why);
+        (void)usleep((r->api.result.len > 0 ? POLL_MS : RETRY_MS) * 1000);
         uint64_t left_ms = end - now > RETRY_MS ? end - now : RETRY_MS;
-        if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS) == EXIT_FINE)
-            (void)snprintf(r->why, sizeof r->why, "%" PRIu64 " of %" PRIu64 " groups done",
-                           field_u64(r->result, "groups_done"), field_u64(r->result, "groups"));
-        if (is_refused_for_good(r)) return args_fail(EXIT_REFUSED, "%s: %s", r->command, r->why);
-        char prose[PROSE_SIZE];
-        struct dun_slice obstacle =
-            dun_slice_str(table_prose(field(r->http.body, "error"), "detail", prose));
-        if (obstacle.len > 0 && r->id != 0)
-            (void)snprintf(r->why, sizeof r->why, "the change waits: %.*s", (int)obstacle.len,
-                           (const char *)obstacle.data);
+        /* A peer has confirmed the change, so a repeat only asks how far it is. */
+        if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS, false) ==
+            EXIT_FINE)
+            server_api_explain(&r->api, "%" PRIu64 " of %" PRIu64 " groups done",
+                               field_u64(r->api.result, "groups_done"),
+                               field_u64(r->api.result, "groups"));
+        if (is_refused_for_good(r))
+            return args_fail(EXIT_REFUSED, "%s: %s", r->api.command, r->api.why);
+        if (r->api.detail[0] != '\0' && r->id != 0)
+            server_api_explain(&r->api, "the change waits: %s", r->api.detail);
         now = dun_clock_mono_ms();
-        if (r->s->json || r->request->cancel || strcmp(said, r->why) == 0) continue;
+        if (r->api.s->json || r->request->cancel || strcmp(said, r->api.why) == 0) continue;
         if (!is_done(r) && now - said_ms < PROGRESS_MS) continue;
-        printf("%s\n", r->why);
+        printf("%s\n", r->api.why);
         (void)fflush(stdout);
-        memcpy(said, r->why, sizeof said);
+        memcpy(said, r->api.why, sizeof said);
         said_ms = now;
     }
     return EXIT_FINE;
@@ -176,10 +152,10 @@ static void print_plan(const struct run *r)
                dry ? "Would upgrade" : "Upgrading", to);
     else
         printf("%s the voters from %s to %s.\n", dry ? "Would change" : "Changing", from, to);
-    if (r->request->upgrade && field_u64(r->result, "format_level") < FORMAT_LEVEL_NEWEST)
+    if (r->request->upgrade && field_u64(r->api.result, "format_level") < FORMAT_LEVEL_NEWEST)
         printf("%s runs an earlier release than this tool, so this concerns only the upgrade to "
                "that release. dunlin status shows what each peer runs.\n",
-               r->http.url);
+               r->api.http.url);
     if (r->request->force && !is_done(r))
         printf("Without a majority, this loses what only the absent voters hold.\n");
     (void)fflush(stdout);
@@ -197,22 +173,22 @@ static void on_interrupt(int number)
 
 static int carry_out(struct run *r)
 {
-    int status = send_request(r, ANSWER_MS);
-    if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->command, r->why);
-    cluster_names_text(field(r->result, "voters"), &r->to);
-    cluster_names_text(field(r->result, "present"), &r->from);
-    struct dun_slice warning = field(r->result, "warning");
+    int status = send_request(r, ANSWER_MS, !r->request->dry_run);
+    if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->api.command, r->api.why);
+    cluster_names_text(field(r->api.result, "voters"), &r->to);
+    cluster_names_text(field(r->api.result, "present"), &r->from);
+    struct dun_slice warning = field(r->api.result, "warning");
     if (warning.len >= 2)
-        (void)args_fail(EXIT_FINE, "%s: warning: %.*s", r->command, (int)warning.len - 2,
+        (void)args_fail(EXIT_FINE, "%s: warning: %.*s", r->api.command, (int)warning.len - 2,
                         (const char *)warning.data + 1);
-    if (!r->s->json) print_plan(r);
+    if (!r->api.s->json) print_plan(r);
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
     if (!r->request->upgrade && !r->request->cancel && signal(SIGINT, on_interrupt) == SIG_IGN)
         (void)signal(SIGINT, SIG_IGN);
     status = follow(r);
-    if (status != EXIT_FINE || r->s->json) return status;
+    if (status != EXIT_FINE || r->api.s->json) return status;
     r->to.len = 0;
-    cluster_names_text(field(r->result, "voters"), &r->to);
+    cluster_names_text(field(r->api.result, "voters"), &r->to);
     if (r->request->upgrade)
         printf("The cluster is upgraded.\n");
     else
@@ -222,14 +198,14 @@ static int carry_out(struct run *r)
 
 int change_run(const struct change_request *request, const struct args_server *s)
 {
-    struct run r = {.request = request, .s = s, .command = request->upgrade ? "cluster" : "voters"};
-    if (client_servers_parse(&r.servers, s->servers, r.why, sizeof r.why) != DUN_OK)
-        return args_fail(EXIT_USAGE, "%s: %s", r.command, r.why);
-    int status = carry_out(&r);
-    if (s->json && r.http.body.len > 0)
-        printf("%.*s\n", (int)r.http.body.len, (const char *)r.http.body.data);
+    struct run r = {.request = request};
+    int status = server_api_init(&r.api, request->upgrade ? "cluster" : "voters", s);
+    if (status != EXIT_FINE) return status;
+    status = carry_out(&r);
+    if (s->json && r.api.reply.len > 0)
+        printf("%.*s\n", (int)r.api.reply.len, (const char *)r.api.reply.data);
+    server_api_deinit(&r.api);
     dun_buf_deinit(&r.body);
-    dun_buf_deinit(&r.answer);
     dun_buf_deinit(&r.to);
     dun_buf_deinit(&r.from);
     return status;

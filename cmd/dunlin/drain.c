@@ -7,7 +7,6 @@
 #include "base/limits.h"
 #include "base/name.h"
 #include "cmd/dunlin/mover.h"
-#include "cmd/dunlin/table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,7 +19,7 @@ struct drain_request {
     bool undo, force, dry_run, no_wait;
 };
 
-static int send_request(struct mover *m, const struct drain_request *q)
+static int send_request(struct server_api *api, const struct drain_request *q)
 {
     struct dun_buf b = {0};
     struct json_obj o = json_obj_begin(&b);
@@ -29,24 +28,24 @@ static int send_request(struct mover *m, const struct drain_request *q)
     json_obj_bool(&o, "undo", q->undo);
     json_obj_bool(&o, "force", q->force);
     json_obj_bool(&o, "dry_run", q->dry_run);
-    return mover_call(m, "drain", &o);
+    return mover_call(api, "drain", &o, q->dry_run);
 }
 
-static bool has_state(const struct mover *m, const char *state)
+static bool has_state(const struct server_api *api, const char *state)
 {
-    return dun_slice_is(field_string(m->result, "state"), state);
+    return dun_slice_is(field_string(api->result, "state"), state);
 }
 
-static int give_up(struct mover *m, int status, const char *peer, const char *what)
+static int give_up(struct server_api *api, int status, const char *peer, const char *what)
 {
-    m->error = dun_slice("", 0);
-    (void)snprintf(m->why, sizeof m->why, "%s %s", peer, what);
-    return mover_fail(m, status);
+    api->error = dun_slice("", 0);
+    server_api_explain(api, "%s %s", peer, what);
+    return server_api_fail(api, status);
 }
 
-static bool is_refusal(const struct mover *m, const char *code)
+static bool is_refusal(const struct server_api *api, const char *code)
 {
-    return dun_slice_starts(field_string(m->error, "detail"), code);
+    return dun_slice_starts(field_string(api->error, "detail"), code);
 }
 
 static bool copy_name(struct dun_slice name, char out[DUN_NAME_MAX + 1])
@@ -58,34 +57,34 @@ static bool copy_name(struct dun_slice name, char out[DUN_NAME_MAX + 1])
 
 /* A peer learns of other drains by gossip, which is slower than a loop of commands. So this asks the
  * peer that it counts on, and waits for the gossip if that one is drained already. */
-static int confirm_alternative(struct mover *m, const struct drain_request *q)
+static int confirm_alternative(struct server_api *api, const struct drain_request *q)
 {
     struct drain_request look = *q;
     struct drain_request other = {.dry_run = true, .force = true};
     look.dry_run = true;
     for (uint64_t until_ms = dun_clock_mono_ms() + MOVER_SILENT_MS;;) {
-        int status = send_request(m, &look);
+        int status = send_request(api, &look);
         if (status != EXIT_FINE)
-            return mover_fail(m, status == EXIT_UNKNOWN ? EXIT_UNAVAILABLE : status);
-        if (!copy_name(field_string(m->result, "alternative"), other.peer)) return EXIT_FINE;
-        (void)send_request(m, &other);
-        if (has_state(m, "serving")) return EXIT_FINE;
+            return server_api_fail(api, status == EXIT_UNKNOWN ? EXIT_UNAVAILABLE : status);
+        if (!copy_name(field_string(api->result, "alternative"), other.peer)) return EXIT_FINE;
+        (void)send_request(api, &other);
+        if (has_state(api, "serving")) return EXIT_FINE;
         if (dun_clock_mono_ms() >= until_ms || !mover_sleep(POLL_MS))
             return give_up(
-                m, EXIT_REFUSED, other.peer,
+                api, EXIT_REFUSED, other.peer,
                 "has not confirmed that it takes clients, so nothing was drained; repeat "
                 "the command, or use --force");
     }
 }
 
-static void print_plan(const struct mover *m, const struct drain_request *q)
+static void print_plan(const struct server_api *api, const struct drain_request *q)
 {
-    uint64_t clients = field_u64(m->result, "clients");
-    uint64_t admits_s = field_u64(m->result, "admits_s");
-    uint64_t rate = q->rate != 0 ? q->rate : field_u64(m->result, "rate");
+    uint64_t clients = field_u64(api->result, "clients");
+    uint64_t admits_s = field_u64(api->result, "admits_s");
+    uint64_t rate = q->rate != 0 ? q->rate : field_u64(api->result, "rate");
     if (rate == 0) rate = DRAIN_RATE_DEFAULT;
     uint64_t moves_s = (clients + rate - 1) / rate;
-    mover_print(m,
+    mover_print(api,
                 "%s %s: %" PRIu64 " clients at %" PRIu64 " a second, about %" PRIu64
                 " s. It admits new ones for the first %" PRIu64 " s.",
                 q->dry_run ? "Would drain" : "Draining", q->peer, clients, rate,
@@ -93,63 +92,64 @@ static void print_plan(const struct mover *m, const struct drain_request *q)
 }
 
 /* Only looks, so that it never begins a drain again that a restart or another operator has ended. */
-static int follow_drain(struct mover *m, const struct drain_request *q)
+static int follow_drain(struct server_api *api, const struct drain_request *q)
 {
     struct drain_request look = *q;
     look.dry_run = look.force = true;
-    uint64_t moved_before = field_u64(m->result, "moved");
+    uint64_t moved_before = field_u64(api->result, "moved");
     uint64_t began_ms = dun_clock_mono_ms();
     uint64_t heard_ms = began_ms;
     uint64_t printed_ms = began_ms;
-    while (!has_state(m, "drained")) {
+    while (!has_state(api, "drained")) {
         if (!mover_sleep(POLL_MS))
-            return give_up(m, EXIT_UNKNOWN, q->peer,
+            return give_up(api, EXIT_UNKNOWN, q->peer,
                            "goes on draining; to end that, repeat the command with --undo");
-        int status = send_request(m, &look);
+        int status = send_request(api, &look);
         uint64_t now_ms = dun_clock_mono_ms();
-        if (is_refusal(m, "unknown_peer"))
-            return give_up(m, EXIT_UNKNOWN, q->peer, "no longer responds; the drain may go on");
-        if (status == EXIT_REFUSED) return mover_fail(m, status);
+        if (is_refusal(api, "unknown_peer"))
+            return give_up(api, EXIT_UNKNOWN, q->peer, "no longer responds; the drain may go on");
+        if (status == EXIT_REFUSED) return server_api_fail(api, status);
         if (status != EXIT_FINE && now_ms - heard_ms >= MOVER_SILENT_MS)
-            return mover_fail(m, EXIT_UNKNOWN);
+            return server_api_fail(api, EXIT_UNKNOWN);
         if (status != EXIT_FINE) continue;
         heard_ms = now_ms;
-        if (has_state(m, "serving"))
-            return give_up(m, EXIT_REFUSED, q->peer,
+        if (has_state(api, "serving"))
+            return give_up(api, EXIT_REFUSED, q->peer,
                            "takes clients again: it has restarted, or the drain was undone");
         if (now_ms - printed_ms < PROGRESS_MS) continue;
         printed_ms = now_ms;
-        mover_print(m, "%" PRIu64 " moved, %" PRIu64 " left",
-                    field_u64(m->result, "moved") - moved_before, field_u64(m->result, "clients"));
+        mover_print(api, "%" PRIu64 " moved, %" PRIu64 " left",
+                    field_u64(api->result, "moved") - moved_before,
+                    field_u64(api->result, "clients"));
     }
-    mover_print(m, "%s is drained: %" PRIu64 " clients moved in %.1f s.", q->peer,
-                field_u64(m->result, "moved") - moved_before,
+    mover_print(api, "%s is drained: %" PRIu64 " clients moved in %.1f s.", q->peer,
+                field_u64(api->result, "moved") - moved_before,
                 (double)(dun_clock_mono_ms() - began_ms) / 1000);
     return EXIT_FINE;
 }
 
-static int run_drain(struct mover *m, struct drain_request *q)
+static int run_drain(struct server_api *api, struct drain_request *q)
 {
-    int status = q->undo || q->force ? EXIT_FINE : confirm_alternative(m, q);
+    int status = q->undo || q->force ? EXIT_FINE : confirm_alternative(api, q);
     if (status != EXIT_FINE) return status;
-    status = send_request(m, q);
-    if (status == EXIT_REFUSED && m->unconfirmed && !q->dry_run)
-        return give_up(m, EXIT_UNKNOWN, q->peer,
+    status = send_request(api, q);
+    if (status == EXIT_UNKNOWN && is_refusal(api, "unknown_peer"))
+        return give_up(api, EXIT_UNKNOWN, q->peer,
                        "has not responded, and may yet obey; see dunlin status");
-    if (status != EXIT_FINE) return mover_fail(m, status);
-    (void)copy_name(field_string(m->result, "peer"), q->peer); /* for "@" */
+    if (status != EXIT_FINE) return server_api_fail(api, status);
+    (void)copy_name(field_string(api->result, "peer"), q->peer); /* for "@" */
     if (q->undo) {
-        mover_print(m,
+        mover_print(api,
                     "%s %s clients. Run dunlin rebalance to give it a share of the present ones.",
                     q->peer, q->dry_run ? "would take" : "takes");
-    } else if (has_state(m, "drained")) {
-        mover_print(m, "%s is drained already.", q->peer);
+    } else if (has_state(api, "drained")) {
+        mover_print(api, "%s is drained already.", q->peer);
     } else {
-        print_plan(m, q);
-        if (!q->dry_run && !q->no_wait) status = follow_drain(m, q);
+        print_plan(api, q);
+        if (!q->dry_run && !q->no_wait) status = follow_drain(api, q);
     }
-    if (status == EXIT_FINE && m->s->json)
-        printf("%.*s\n", (int)m->result.len, (const char *)m->result.data);
+    if (status == EXIT_FINE && api->s->json)
+        printf("%.*s\n", (int)api->result.len, (const char *)api->result.data);
     return status;
 }
 
@@ -178,7 +178,7 @@ int dunlin_drain(int argc, char **argv)
         .words_min = 1,
         .words_max = 1};
     struct args_parsed p;
-    struct mover m;
+    struct server_api api;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
     if (!dun_name_ok(dun_slice_str(p.words[0])))
@@ -186,12 +186,12 @@ int dunlin_drain(int argc, char **argv)
     if (q.undo && (q.rate != 0 || q.force))
         return args_fail(EXIT_USAGE, "drain: --undo takes neither --rate nor --force");
     (void)snprintf(q.peer, sizeof q.peer, "%s", p.words[0]);
-    status = mover_init(&m, "drain", &s);
+    status = mover_init(&api, "drain", &s);
     if (status != EXIT_FINE) return status;
-    if (strcmp(q.peer, "@") == 0 && m.servers.count != 1)
+    if (strcmp(q.peer, "@") == 0 && api.servers.count != 1)
         status = args_fail(EXIT_USAGE, "drain: @ needs exactly one address in --server");
     else
-        status = run_drain(&m, &q);
-    mover_deinit(&m);
+        status = run_drain(&api, &q);
+    server_api_deinit(&api);
     return status;
 }

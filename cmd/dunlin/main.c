@@ -48,7 +48,7 @@ int main(int argc, char **argv)
             "a check has failed), 64 bad usage, 69 no server could be reached, 71 an error of "
             "this\n"
             "host (a port is taken, a file or the output cannot be written), 75 the outcome is\n"
-            "unknown (a publish was neither confirmed nor refused, or a peer did not answer).\n",
+            "unknown (a change was neither confirmed nor refused, or a peer did not answer).\n",
     };
     return args_main(&program, argc, argv);
 }

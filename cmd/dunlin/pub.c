@@ -8,12 +8,9 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "cmd/dunlin/server_api.h"
-#include "cmd/dunlin/table.h"
 #include "store/pattern.h"
 #include "transport/client/client.h"
-#include "transport/client/client_http.h"
 #include "transport/codec/centrifuge/cmd_codes.h"
-#include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 
 #include <inttypes.h>
@@ -24,7 +21,7 @@ enum { INPUT_MAX = 4 * DUN_PAYLOAD_MAX /* with line breaks, which are not sent *
 
 struct pub_tool {
     struct args_server s;
-    struct client_servers servers;
+    struct server_api api;
     struct client_places places; /* with --lines: what earlier lines learned */
     const char *channel;
     const char *key;
@@ -81,18 +78,19 @@ static bool is_about_the_message(struct dun_slice error)
 }
 
 /* No server confirmed the publish: reports whether it may have taken effect. @error: JSON. */
-static int not_confirmed(const struct client_http_result *r, const struct args_server *s,
-                         const char *key, int refused_status, struct dun_slice error)
+static int not_confirmed(const struct server_api *a, const char *key, int status,
+                         struct dun_slice error)
 {
-    if (s->json) {
+    const struct client_http_result *r = &a->http;
+    if (a->s->json) {
         struct dun_buf line = {0};
         struct json_obj o = json_obj_begin(&line);
-        json_obj_str(&o, "outcome", r->unknown ? "unknown" : "refused");
+        json_obj_str(&o, "outcome", status == EXIT_UNKNOWN ? "unknown" : "refused");
         json_obj_key(&o, "error");
         dun_buf_slice(&line, error);
         print_attempts(&o, r, key);
     }
-    if (r->unknown)
+    if (status == EXIT_UNKNOWN)
         return args_fail(
             EXIT_UNKNOWN,
             "pub: outcome unknown: the message may have been published, or may still be; the last "
@@ -101,51 +99,48 @@ static int not_confirmed(const struct client_http_result *r, const struct args_s
             (int)error.len, (const char *)error.data, key);
     if (is_about_the_message(error)) {
         struct dun_slice message = field_text(error, "message");
-        char prose[PROSE_SIZE];
-        struct dun_slice detail = dun_slice_str(table_prose(error, "detail", prose));
+        struct dun_slice detail = dun_slice_str(a->detail);
         static const char said[] = "refused, not published: ";
         if (dun_slice_starts(detail, said))
             detail = dun_slice(detail.data + strlen(said), detail.len - strlen(said));
-        return args_fail(refused_status, "pub: not published: %.*s%s%.*s", (int)message.len,
+        return args_fail(status, "pub: not published: %.*s%s%.*s", (int)message.len,
                          (const char *)message.data, detail.len > 0 ? ": " : "", (int)detail.len,
                          (const char *)detail.data);
     }
     bool reached = r->address[0] != '\0'; /* else the error names all that were tried */
-    return args_fail(refused_status,
+    return args_fail(status,
                      "pub: not published: %.*s\n        %s%s%sHow are the servers? "
                      "dunlin status. Others: --server URL,URL",
                      (int)error.len, (const char *)error.data, reached ? "Asked last: " : "",
                      reached ? r->url : "", reached ? ". " : "");
 }
 
-static int report(const struct client_http_result *r, const struct args_server *s, const char *key)
+static int report_failure(const struct server_api *a, const char *key, int status)
 {
-    struct json_member m;
-    if (r->e != DUN_OK) {
-        struct dun_buf why = {0};
-        json_write_string(&why, dun_slice_str(r->why));
-        int status = not_confirmed(r, s, key, EXIT_UNAVAILABLE, dun_buf_view(&why));
-        dun_buf_deinit(&why);
-        return status;
-    }
-    if (r->status == 401 && !r->unknown && !s->json)
-        return args_fail(EXIT_REFUSED, "pub: %s " SERVER_API_NEEDS_KEY, r->url);
-    if (json_check_type(r->body, JSON_OBJECT) != DUN_OK) { /* a proxy's page */
-        char status[32];
-        (void)snprintf(status, sizeof status, "\"HTTP status %d\"", r->status);
-        return not_confirmed(r, s, key, EXIT_REFUSED, dun_slice_str(status));
-    }
-    if (!json_find(r->body, "result", &m)) {
-        struct dun_slice error = json_find(r->body, "error", &m) ? m.value : r->body;
-        return not_confirmed(r, s, key, EXIT_REFUSED, error);
-    }
-    struct dun_slice seq = member_text(m.value, "offset"), epoch = member_text(m.value, "epoch");
-    if (s->json) {
+    struct dun_buf text = {0};
+    if (a->http.status == 401 && status == EXIT_REFUSED && !a->s->json)
+        return args_fail(status, "pub: %s", a->why);
+    if (a->http.e != DUN_OK)
+        json_write_string(&text, dun_slice_str(a->http.why));
+    else if (a->reply.len == 0) /* a proxy's page */
+        dun_buf_printf(&text, "\"HTTP status %d\"", a->http.status);
+    else
+        dun_buf_slice(&text, a->error.len > 0 ? a->error : a->reply);
+    status = not_confirmed(a, key, status, dun_buf_view(&text));
+    dun_buf_deinit(&text);
+    return status;
+}
+
+static int report_position(const struct server_api *a, const char *key)
+{
+    struct dun_slice seq = member_text(a->result, "offset"),
+                     epoch = member_text(a->result, "epoch");
+    if (a->s->json) {
         struct dun_buf line = {0};
         struct json_obj o = json_obj_begin(&line);
         json_obj_raw(&o, "epoch", epoch);
         json_obj_raw(&o, "seq", seq);
-        print_attempts(&o, r, key);
+        print_attempts(&o, &a->http, key);
     } else {
         if (epoch.data[0] == '"')
             epoch = dun_slice(epoch.data + 1, epoch.len - 2); /* for --since */
@@ -157,9 +152,7 @@ static int report(const struct client_http_result *r, const struct args_server *
 
 static int publish(struct pub_tool *t, struct dun_slice raw, const char *key)
 {
-    struct dun_buf data = {0}, body = {0}, answer = {0};
-    struct client_http_result r;
-    struct client_http_text text;
+    struct dun_buf data = {0}, body = {0};
     int status = take_data(raw, t->text, &data);
     if (status == EXIT_FINE) {
         client_publish_body(&body, dun_slice_str(t->channel), dun_buf_view(&data), key);
@@ -167,20 +160,17 @@ static int publish(struct pub_tool *t, struct dun_slice raw, const char *key)
             body.len--; /* reopens the object */
             dun_buf_printf(&body, ",\"retain\":%s}", t->retain);
         }
-        const struct client_http_options o = {.servers = &t->servers,
-                                              .places = &t->places,
-                                              .method = "POST",
-                                              .path = "/api/publish",
-                                              .body = dun_buf_view(&body),
-                                              .api_key = t->s.api_key,
-                                              .max_ms = (uint32_t)t->max_ms,
-                                              .cuts_attempt = true};
-        client_http_run(&o, &r, &answer, &text);
-        status = report(&r, &t->s, key);
+        const struct server_api_call call = {.method = "publish",
+                                             .body = dun_buf_view(&body),
+                                             .changes = true,
+                                             .max_ms = (uint32_t)t->max_ms,
+                                             .cuts_attempt = true};
+        status = server_api_send(&t->api, &call);
+        status = status == EXIT_FINE ? report_position(&t->api, key)
+                                     : report_failure(&t->api, key, status);
     }
     dun_buf_deinit(&data);
     dun_buf_deinit(&body);
-    dun_buf_deinit(&answer);
     return status;
 }
 
@@ -270,7 +260,7 @@ static int check_options(const struct pub_tool *t, const struct args_parsed *p)
 
 int dunlin_pub(int argc, char **argv)
 {
-    char key[CLIENT_KEY_LEN + 1], why[CLIENT_WHY_MAX];
+    char key[CLIENT_KEY_LEN + 1];
     client_publish_key(key);
     struct pub_tool t = {.s = ARGS_SERVER_DEFAULT, .key = key, .max_ms = 10000};
     const struct args_opt opts[] = {
@@ -311,11 +301,16 @@ int dunlin_pub(int argc, char **argv)
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
     t.channel = p.words[0];
     status = check_options(&t, &p);
+    if (status == EXIT_FINE) status = server_api_init(&t.api, "pub", &t.s);
     if (status != EXIT_FINE) return status;
-    if (client_servers_parse(&t.servers, t.s.servers, why, sizeof why) != DUN_OK)
-        return args_fail(EXIT_USAGE, "pub: %s", why);
-    client_places_init(&t.places, &t.servers);
-    if (t.lines) return publish_lines(&t);
-    if (strcmp(p.words[1], "-") == 0) return publish_input(&t);
-    return publish(&t, dun_slice_str(p.words[1]), t.key);
+    client_places_init(&t.places, &t.api.servers);
+    t.api.places = &t.places;
+    if (t.lines)
+        status = publish_lines(&t);
+    else if (strcmp(p.words[1], "-") == 0)
+        status = publish_input(&t);
+    else
+        status = publish(&t, dun_slice_str(p.words[1]), t.key);
+    server_api_deinit(&t.api);
+    return status;
 }

@@ -26,7 +26,7 @@ enum {
 };
 
 struct rebalance {
-    struct mover m;
+    struct server_api api;
     struct balance plan;
     const char *names; /* --peers; may be NULL */
     bool dry_run;
@@ -42,9 +42,9 @@ __attribute__((format(printf, 3, 4))) static int set_failure(struct rebalance *r
 {
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(r->m.why, sizeof r->m.why, format, args);
+    (void)vsnprintf(r->api.why, sizeof r->api.why, format, args);
     va_end(args);
-    r->m.error = dun_slice("", 0);
+    r->api.error = dun_slice("", 0);
     return status;
 }
 
@@ -109,8 +109,8 @@ static bool fetch_status(struct rebalance *r)
     struct dun_buf admins = {0};
     struct client_servers voters;
     char why[CLIENT_WHY_MAX];
-    bool local = r->m.s->servers == args_local_admins;
-    bool found = take_voter_status(r, local ? NULL : &r->m.servers, &admins);
+    bool local = r->api.s->servers == args_local_admins;
+    bool found = take_voter_status(r, local ? NULL : &r->api.servers, &admins);
     if (!found && admins.len > 0) {
         dun_buf_byte(&admins, 0);
         found =
@@ -245,16 +245,16 @@ static int send_order(struct rebalance *r, const struct balance_peer *p, uint64_
     json_obj_u64_always(&o, "count", count);
     json_obj_u64(&o, "rate", p->rate);
     json_obj_bool(&o, "dry_run", r->dry_run);
-    return mover_call(&r->m, "move_clients", &o);
+    return mover_call(&r->api, "move_clients", &o, r->dry_run);
 }
 
 /* The failure that has ended the round is the one to report, so this uses its own buffers. */
 static void cancel_orders(const struct rebalance *r)
 {
-    struct rebalance own = {.m = {.s = r->m.s, .servers = r->m.servers}};
+    struct rebalance own = {.api = {.s = r->api.s, .servers = r->api.servers}};
     for (const struct balance_peer *p = r->peers; p < r->peers + r->count; p++)
         if (p->count > 0 && send_order(&own, p, 0) == EXIT_UNAVAILABLE) break;
-    mover_deinit(&own.m);
+    server_api_deinit(&own.api);
 }
 
 static void print_progress(const struct rebalance *r)
@@ -265,7 +265,7 @@ static void print_progress(const struct rebalance *r)
         if (p->clients < least) least = p->clients;
         if (p->clients > most) most = p->clients;
     }
-    mover_print(&r->m, "%" PRIu64 " moved; the peers have %" PRIu64 " to %" PRIu64 " clients",
+    mover_print(&r->api, "%" PRIu64 " moved; the peers have %" PRIu64 " to %" PRIu64 " clients",
                 r->moved, least, most);
 }
 
@@ -345,7 +345,7 @@ static int run_rounds(struct rebalance *r, uint64_t moved_sum, bool *even)
 static void print_outcome(const struct rebalance *r, bool even, bool failed)
 {
     struct dun_buf b = {0};
-    if (!r->m.s->json) {
+    if (!r->api.s->json) {
         struct table t = table_begin("PEER CLIENTS");
         for (const struct balance_peer *p = r->peers; p < r->peers + r->count; p++) {
             table_add(&t, dun_slice_str(p->name));
@@ -368,7 +368,7 @@ static void print_outcome(const struct rebalance *r, bool even, bool failed)
         dun_buf_printf(&b, "%" PRIu64, p->clients);
     }
     json_obj_end(&clients);
-    if (failed) mover_write_error(&r->m, &o);
+    if (failed) server_api_write_error(&r->api, &o);
     print_json_line(&o);
 }
 
@@ -378,18 +378,18 @@ static int run_rebalance(struct rebalance *r)
     bool even = false;
     /* A peer that has just become ready, or has just got clients, must have reported that. */
     if (!fetch_status(r) || (mover_sleep(REPORT_MS) && !fetch_status(r)))
-        return mover_fail(&r->m, EXIT_UNAVAILABLE);
+        return server_api_fail(&r->api, EXIT_UNAVAILABLE);
     int status = choose_peers(r);
-    if (status != EXIT_FINE) return mover_fail(&r->m, status);
+    if (status != EXIT_FINE) return server_api_fail(&r->api, status);
     uint64_t moved_sum = read_counts(r, &serving);
     uint64_t total = balance_total(r->peers, r->count);
-    mover_print(&r->m, "%" PRIu64 " clients on %u peer%s make %" PRIu64 " for each.", total,
+    mover_print(&r->api, "%" PRIu64 " clients on %u peer%s make %" PRIu64 " for each.", total,
                 r->count, r->count == 1 ? "" : "s", total / r->count);
     status = mover_sleep(0) ? run_rounds(r, moved_sum, &even)
                             : set_failure(r, EXIT_UNKNOWN, "interrupted; no client was moved");
     print_outcome(r, even && status == EXIT_FINE, status != EXIT_FINE);
     (void)fflush(stdout);
-    return status == EXIT_FINE ? status : args_fail(status, "rebalance: %s", r->m.why);
+    return status == EXIT_FINE ? status : args_fail(status, "rebalance: %s", r->api.why);
 }
 
 int dunlin_rebalance(int argc, char **argv)
@@ -421,13 +421,13 @@ int dunlin_rebalance(int argc, char **argv)
     struct args_parsed p;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    status = mover_init(&r.m, "rebalance", &s);
+    status = mover_init(&r.api, "rebalance", &s);
     if (status != EXIT_FINE) return status;
     r.plan = (struct balance){.rate = (uint32_t)rate, .tolerance = (uint32_t)tolerance};
     r.peers = dun_calloc(DUN_PEERS_MAX, sizeof *r.peers);
     status = run_rebalance(&r);
     dun_free(r.peers);
     dun_buf_deinit(&r.status);
-    mover_deinit(&r.m);
+    server_api_deinit(&r.api);
     return status;
 }

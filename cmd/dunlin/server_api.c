@@ -1,94 +1,137 @@
 /* cmd/dunlin/server_api.c: see the header. */
 #include "cmd/dunlin/server_api.h"
 
-#include "cmd/dunlin/table.h"
-#include "transport/client/client_http.h"
 #include "transport/codec/centrifuge/cmd_codes.h"
-#include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
 enum { ALL_ATTEMPTS_MS = 5000 };
 
-/* Returns the exit status. */
-static int explain(const struct server_api_call *call, const struct client_http_result *r,
-                   struct dun_slice error, struct dun_buf *why)
+int server_api_init(struct server_api *a, const char *command, const struct args_server *s)
 {
-    if (r->e != DUN_OK) {
-        dun_buf_printf(why, "no server answered; %s", r->why);
-        return r->unknown && call->changes ? EXIT_UNKNOWN : EXIT_UNAVAILABLE;
-    }
-    if (r->status == 401) {
-        dun_buf_printf(why, "%s " SERVER_API_NEEDS_KEY, r->url);
-    } else if (r->status == 403) {
-        dun_buf_printf(why, "%s refuses (HTTP 403); does api.client_ca ask for a certificate?",
-                       r->url);
-    } else if (error.len == 0) {
-        dun_buf_printf(why,
-                       "%s answers HTTP %d; is it a peer's client port? Its release may also be "
-                       "too old for this command",
-                       r->url, r->status);
-    } else {
-        char detail[PROSE_SIZE];
-        dun_buf_printf(why, "%s refuses: ", r->url);
-        table_safe_text(why, field_text(error, "message"));
-        if (*table_prose(error, "detail", detail) != '\0') dun_buf_printf(why, ": %s", detail);
-        if (field_u64(error, "code") == CMD_ERR_UNRECOVERABLE_POSITION)
-            dun_buf_str(why, ", so leave out --since");
-    }
-    return r->status == 503 ? EXIT_UNAVAILABLE : EXIT_REFUSED;
+    *a = (struct server_api){.command = command, .s = s};
+    if (client_servers_parse(&a->servers, s->servers, a->why, sizeof a->why) != DUN_OK)
+        return args_fail(EXIT_USAGE, "%s: %s", command, a->why);
+    return EXIT_FINE;
 }
 
-static int fail(const struct args_server *s, const struct server_api_call *call,
-                const struct client_http_result *r, struct dun_slice error)
+void server_api_deinit(struct server_api *a)
 {
-    struct dun_buf why = {0};
-    struct dun_buf line = {0};
-    int status = explain(call, r, error, &why);
-    struct json_obj o = json_obj_begin(&line);
-    json_obj_raw(&o, "error", error);
-    if (error.len == 0) {
-        struct json_obj own = json_obj_object(&o, "error");
-        if (utf8_valid(dun_buf_view(&why))) json_obj_text(&own, "message", dun_buf_view(&why));
-        json_obj_end(&own);
+    dun_buf_deinit(&a->response);
+}
+
+void server_api_explain(struct server_api *a, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(a->why, sizeof a->why, format, args);
+    va_end(args);
+}
+
+/* A refusal says nothing about an earlier attempt, so an unknown outcome goes before all others. */
+static int classify_failure(struct server_api *a, bool changes)
+{
+    const struct client_http_result *r = &a->http;
+    bool is_unknown = changes && r->unknown;
+    const char *doubt =
+        is_unknown ? "outcome unknown: the request may have taken effect, or may still; " : "";
+    if (r->e != DUN_OK)
+        server_api_explain(a, "%sno server answered; %s", doubt, r->why);
+    else if (r->status == 401)
+        server_api_explain(
+            a, "%s%s needs an API key, or a different one: --api-key-file FILE or DUNLIN_API_KEY",
+            doubt, r->url);
+    else if (is_unknown && a->detail[0] != '\0')
+        server_api_explain(a, "%s%s says: %s", doubt, r->url, a->detail);
+    else if (is_unknown)
+        server_api_explain(a, "%s%s answers HTTP %d", doubt, r->url, r->status);
+    if (is_unknown) return EXIT_UNKNOWN;
+    return r->e != DUN_OK ? EXIT_UNAVAILABLE : EXIT_REFUSED;
+}
+
+int server_api_send(struct server_api *a, const struct server_api_call *call)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/api/%s", call->method);
+    const struct client_http_options o = {.servers = &a->servers,
+                                          .places = a->places,
+                                          .method = "POST",
+                                          .path = path,
+                                          .body = call->body,
+                                          .api_key = a->s->api_key,
+                                          .max_ms = call->max_ms ? call->max_ms : ALL_ATTEMPTS_MS,
+                                          .cuts_attempt = call->cuts_attempt};
+    a->response.len = 0;
+    client_http_run(&o, &a->http, &a->response, &a->text);
+    bool is_object = a->http.e == DUN_OK && json_check_reply(a->http.body) == DUN_OK &&
+                     json_type_of(a->http.body) == JSON_OBJECT;
+    a->reply = is_object ? a->http.body : dun_slice("", 0);
+    a->result = field(a->reply, "result");
+    a->error = field(a->reply, "error");
+    a->why[0] = '\0';
+    (void)table_prose(a->error, "detail", a->detail);
+    if (dun_slice_starts(a->result, "{")) return EXIT_FINE;
+    a->result.len = 0;
+    return classify_failure(a, call->changes);
+}
+
+void server_api_write_error(const struct server_api *a, struct json_obj *o)
+{
+    json_obj_raw(o, "error", a->error);
+    if (a->error.len > 0) return;
+    struct json_obj own = json_obj_object(o, "error");
+    if (utf8_valid(dun_slice_str(a->why))) json_obj_str(&own, "message", a->why);
+    json_obj_end(&own);
+}
+
+int server_api_fail(const struct server_api *a, int status)
+{
+    if (a->s->json) {
+        struct dun_buf line = {0};
+        struct json_obj o = json_obj_begin(&line);
+        server_api_write_error(a, &o);
+        print_json_line(&o);
     }
-    json_obj_end(&o);
-    if (s->json) printf("%.*s\n", (int)line.len, (const char *)line.data);
-    (void)args_fail(status, "%s: %.*s", call->command, (int)why.len, (const char *)why.data);
-    dun_buf_deinit(&why);
-    dun_buf_deinit(&line);
-    return status;
+    return args_fail(status, "%s: %s", a->command, a->why);
+}
+
+static void explain_refusal(struct server_api *a)
+{
+    const struct client_http_result *r = &a->http;
+    char message[PROSE_SIZE];
+    bool is_too_old = field_u64(a->error, "code") == CMD_ERR_UNRECOVERABLE_POSITION;
+    if (r->status == 403)
+        server_api_explain(a, "%s refuses (HTTP 403); does api.client_ca ask for a certificate?",
+                           r->url);
+    else if (a->error.len == 0)
+        server_api_explain(
+            a,
+            "%s answers HTTP %d; is it a peer's client port? Its release may also be "
+            "too old for this command",
+            r->url, r->status);
+    else
+        server_api_explain(a, "%s refuses: %s%s%s%s", r->url,
+                           table_prose(a->error, "message", message), *a->detail ? ": " : "",
+                           a->detail, is_too_old ? ", so leave out --since" : "");
 }
 
 int server_api_call(const struct args_server *s, const struct server_api_call *call,
                     struct dun_buf *result)
 {
-    struct client_servers servers;
-    struct client_http_result r;
-    struct client_http_text text;
-    struct dun_buf answer = {0};
-    char path[64];
-    if (client_servers_parse(&servers, s->servers, text.why, sizeof text.why) != DUN_OK)
-        return args_fail(EXIT_USAGE, "%s: %s", call->command, text.why);
-    (void)snprintf(path, sizeof path, "/api/%s", call->method);
-    const struct client_http_options o = {.servers = &servers,
-                                          .method = "POST",
-                                          .path = path,
-                                          .body = call->body,
-                                          .api_key = s->api_key,
-                                          .max_ms = ALL_ATTEMPTS_MS};
-    client_http_run(&o, &r, &answer, &text);
-    struct dun_slice reply = dun_slice("", 0);
-    if (r.e == DUN_OK && json_check_reply(r.body) == DUN_OK) reply = r.body;
-    struct dun_slice got = field(reply, "result");
-    int status = EXIT_FINE;
+    struct server_api a;
+    int status = server_api_init(&a, call->command, s);
+    if (status != EXIT_FINE) return status;
+    status = server_api_send(&a, call);
     result->len = 0;
-    if (got.len > 0 && json_type_of(got) == JSON_OBJECT)
-        json_strip_newlines(result, got);
+    if (status == EXIT_REFUSED && a.why[0] == '\0') explain_refusal(&a);
+    if (status == EXIT_REFUSED && a.http.status == 503) status = EXIT_UNAVAILABLE;
+    if (status == EXIT_FINE)
+        json_strip_newlines(result, a.result);
     else
-        status = fail(s, call, &r, field(reply, "error"));
-    dun_buf_deinit(&answer);
+        (void)server_api_fail(&a, status);
+    server_api_deinit(&a);
     return status;
 }
 

@@ -8,55 +8,43 @@
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/change.h"
 #include "cmd/dunlin/server_api.h"
-#include "cmd/dunlin/table.h"
-#include "transport/client/client_http.h"
-#include "transport/codec/json_obj.h"
 
 #include <stdio.h>
 #include <string.h>
 
 enum { FORGET_MS = 10000 };
 
-static int report(const struct client_http_result *r, const struct args_server *s, const char *name)
+static void explain_refusal(struct server_api *a, const char *name)
 {
-    struct json_member m;
-    if (r->e != DUN_OK)
-        return args_fail(EXIT_UNAVAILABLE, "voters: no server answered; %s", r->why);
-    if (r->status == 401)
-        return args_fail(EXIT_REFUSED, "voters: %s " SERVER_API_NEEDS_KEY, r->url);
-    bool object = json_check_type(r->body, JSON_OBJECT) == DUN_OK;
-    if (s->json && object) printf("%.*s\n", (int)r->body.len, (const char *)r->body.data);
-    char detail[PROSE_SIZE];
-    if (object && *table_prose(field(r->body, "error"), "detail", detail) != '\0')
-        return args_fail(EXIT_REFUSED, "voters: %s did not forget %s: %s", r->url, name, detail);
-    if (!object || !json_find(r->body, "result", &m))
-        return args_fail(EXIT_REFUSED, "voters: %s did not forget %s (HTTP %d): %.*s", r->url, name,
-                         r->status, (int)(r->body.len < 300 ? r->body.len : 300),
-                         (const char *)r->body.data);
-    if (!s->json)
-        printf("%s is declared gone. The others no longer wait for it; see dunlin status.\n", name);
-    return EXIT_FINE;
+    const struct client_http_result *r = &a->http;
+    if (a->detail[0] != '\0')
+        server_api_explain(a, "%s did not forget %s: %s", r->url, name, a->detail);
+    else
+        server_api_explain(a, "%s did not forget %s (HTTP %d): %.*s", r->url, name, r->status,
+                           (int)(r->body.len < 300 ? r->body.len : 300),
+                           (const char *)r->body.data);
 }
 
-static int forget(const struct client_servers *servers, const struct args_server *s,
-                  const char *name)
+static int forget(struct server_api *a, const char *name)
 {
-    struct dun_buf body = {0}, answer = {0};
-    struct client_http_result r;
-    struct client_http_text text;
+    struct dun_buf body = {0};
     struct json_obj request = json_obj_begin(&body);
     json_obj_str(&request, "name", name);
     json_obj_end(&request);
-    const struct client_http_options o = {.servers = servers,
-                                          .method = "POST",
-                                          .path = "/api/voters_forget",
-                                          .body = dun_buf_view(&body),
-                                          .api_key = s->api_key,
-                                          .max_ms = FORGET_MS};
-    client_http_run(&o, &r, &answer, &text);
-    int status = report(&r, s, name);
+    const struct server_api_call call = {.method = "voters_forget",
+                                         .body = dun_buf_view(&body),
+                                         .changes = true,
+                                         .max_ms = FORGET_MS};
+    int status = server_api_send(a, &call);
+    if (a->s->json && a->reply.len > 0 && a->http.status != 401)
+        printf("%.*s\n", (int)a->reply.len, (const char *)a->reply.data);
+    if (status != EXIT_FINE && a->why[0] == '\0') explain_refusal(a, name);
+    if (status != EXIT_FINE)
+        (void)args_fail(status, "voters: %s", a->why);
+    else if (!a->s->json)
+        printf("%s is declared gone. The others no longer wait for it; see dunlin status.\n", name);
+    server_api_deinit(a);
     dun_buf_deinit(&body);
-    dun_buf_deinit(&answer);
     return status;
 }
 
@@ -182,19 +170,17 @@ int dunlin_voters(int argc, char **argv)
         .words_min = 1,
         .words_max = ARGS_WORDS_MAX};
     struct args_parsed p;
-    struct client_servers servers;
-    char why[CLIENT_WHY_MAX];
+    struct server_api api;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
     enum verb verb = LIST;
     while (verb < VERBS && strcmp(p.words[0], verbs[verb].name) != 0)
         verb++;
     status = check_words(verb, &p, &q);
+    if (status == EXIT_FINE) status = server_api_init(&api, "voters", &s);
     if (status != EXIT_FINE) return status;
-    if (client_servers_parse(&servers, s.servers, why, sizeof why) != DUN_OK)
-        return args_fail(EXIT_USAGE, "voters: %s", why);
-    if (verb == LIST) return list(&servers, &s);
-    if (verb == FORGET) return forget(&servers, &s, p.words[1]);
+    if (verb == LIST) return list(&api.servers, &s);
+    if (verb == FORGET) return forget(&api, p.words[1]);
     q.cancel = verb == CANCEL;
     if (verb == SET) q.set = p.words[1];
     if (verb == REMOVE || verb == REPLACE) q.remove = p.words[1];
