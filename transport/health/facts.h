@@ -3,8 +3,8 @@
 #ifndef DUN_TRANSPORT_HEALTH_FACTS_H
 #define DUN_TRANSPORT_HEALTH_FACTS_H
 
-#include "transport/codec/field.h"
 #include "transport/health/findings.h"
+#include "transport/health/report.h"
 
 /* The arguments of "%.*s" for a slice or a buffer. */
 #define TEXT(s) (int)(s).len, (s).len == 0 ? "" : (const char *)(s).data
@@ -12,18 +12,11 @@
 struct peer_facts {
     bool is_voter, is_edge, is_ready, is_stopping;
     bool is_other; /* as finding.of_other */
-    /* From the membership. `cause` says why the peer that wrote the document misses this voter. */
-    struct dun_slice name, role, state, zone, namespaces, cause, report;
-    struct dun_slice ready; /* the report's word replaces that of the gossip */
-    /* The members of the report with these names. */
-    struct dun_slice code, reason, clients, edge, figures, disk, kafka, mqtt, of_edges;
-    struct dun_slice owed, state_refuses;
-    struct dun_slice two_clusters, other_cluster, file_differs, file_lacks_voters;
-    struct dun_slice skew_ms, skew_peer, history_kept_s, state_percent, certificate_left_s;
-    struct dun_slice voters_wanted, edge_required, credentials_differ, reload_refused, drained;
-    struct dun_slice renewal_failed, restart_needed, tree, tree_channels, certificate;
-    struct dun_slice cpu_short, cpu_waiting_percent;
-    struct dun_slice history_short, keeps_less;
+    /* From the membership. `missing` says why the peer that wrote the document misses this voter. */
+    struct dun_slice name, role, state, zone, namespaces, missing;
+    struct optional_bool ready; /* for these two, the report's word replaces that of the gossip */
+    bool drained;
+    struct peer_report report;
 };
 
 struct facts {
@@ -41,7 +34,6 @@ void facts_init(struct facts *f, struct dun_slice status);
 void facts_deinit(struct facts *f);
 /* Returns NULL if no voter has this name. */
 const struct peer_facts *facts_voter(const struct facts *f, struct dun_slice name);
-int64_t facts_number(struct dun_slice value); /* 0 if it is no integer */
 /* Appends the strings of the array @name in @object, with commas between them. */
 void facts_join(struct dun_slice object, const char *name, struct dun_buf *out);
 /* Adds a finding with this reason about @peer, or about the cluster if that is NULL. Returns as

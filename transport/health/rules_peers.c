@@ -23,43 +23,46 @@ enum {
 /* Some reasons begin with their code, as in "behind: ...". */
 static struct dun_slice reason_after_code(const struct peer_facts *p)
 {
-    size_t skip = p->code.len + 2;
-    bool repeats = p->reason.len > skip && memcmp(p->reason.data, p->code.data, p->code.len) == 0 &&
-                   p->reason.data[p->code.len] == ':';
-    return repeats ? dun_slice(p->reason.data + skip, p->reason.len - skip) : p->reason;
+    size_t skip = p->report.code.len + 2;
+    bool repeats = p->report.reason.len > skip &&
+                   memcmp(p->report.reason.data, p->report.code.data, p->report.code.len) == 0 &&
+                   p->report.reason.data[p->report.code.len] == ':';
+    return repeats ? dun_slice(p->report.reason.data + skip, p->report.reason.len - skip)
+                   : p->report.reason;
 }
 
 static void judge_readiness(const struct peer_facts *p, struct health *v)
 {
-    if (p->is_ready && dun_slice_is(p->credentials_differ, "true"))
+    if (p->is_ready && p->report.credentials_differ)
         facts_note(&v->findings, FINDING_SECRETS_DIFFER, p,
                    "%.*s is ready, but refuses tokens or API keys that most voters accept",
                    TEXT(p->name));
-    if (p->is_ready || p->ready.len == 0) return;
+    if (p->is_ready || !p->ready.is_present) return;
     if (p->is_stopping) return; /* see judge_stop() */
-    if (dun_slice_is(p->code, "other_cluster") && p->other_cluster.len > 0)
+    if (dun_slice_is(p->report.code, "other_cluster") && p->report.other_cluster.json.len > 0)
         return; /* see judge_identity() */
     struct finding *found =
         facts_note(&v->findings,
-                   p->is_edge && !dun_slice_is(p->code, "seat_open") ? FINDING_EDGE_NOT_READY
-                                                                     : FINDING_NOT_READY,
+                   p->is_edge && !dun_slice_is(p->report.code, "seat_open") ? FINDING_EDGE_NOT_READY
+                                                                            : FINDING_NOT_READY,
                    p, "%.*s is not ready", TEXT(p->name));
     if (found == NULL) return;
-    if (p->code.len > 0)
-        dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->code), TEXT(reason_after_code(p)));
+    if (p->report.code.len > 0)
+        dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->report.code),
+                       TEXT(reason_after_code(p)));
     if (p->is_edge && v->findings.of[FINDING_NO_MAJORITY].count > 0)
         dun_buf_str(&found->remedy, "an edge needs a voter that is ready, and that it can reach");
-    else if (p->code.len > 0)
+    else if (p->report.code.len > 0)
         dun_buf_str(&found->remedy, finding_kinds[FINDING_NOT_READY].remedy);
 }
 
 /* A voter may drain for an hour, and votes meanwhile. So this says what its end will bring. */
 static void judge_stop(const struct facts *f, const struct peer_facts *p, struct findings *all)
 {
-    if (!p->is_voter || !p->is_stopping || p->cause.len > 0) return;
+    if (!p->is_voter || !p->is_stopping || p->missing.len > 0) return;
     uint32_t staying = 0;
     for (const struct peer_facts *q = f->peers; q < f->peers + f->voter_count; q++)
-        staying += q->cause.len == 0 && !q->is_stopping;
+        staying += q->missing.len == 0 && !q->is_stopping;
     struct finding *found =
         facts_note(all, FINDING_NOT_READY, p, "%.*s is stopping, and %u of %u voters remain",
                    TEXT(p->name), staying, f->voter_count);
@@ -72,30 +75,25 @@ static void judge_stop(const struct facts *f, const struct peer_facts *p, struct
     dun_buf_str(&found->remedy, "start it again as soon as it has stopped");
 }
 
-static bool is_drained(const struct peer_facts *p)
-{
-    return dun_slice_is(p->drained, "true");
-}
-
 static void judge_drain(const struct peer_facts *p, struct findings *all)
 {
-    if (is_drained(p))
+    if (p->drained)
         facts_note(all, FINDING_DRAINED, p, "%.*s is drained, and takes no clients", TEXT(p->name));
 }
 
 static void judge_reload(const struct peer_facts *p, struct findings *all)
 {
-    if (dun_slice_is(p->reload_refused, "true"))
+    if (p->report.reload_refused)
         facts_note(all, FINDING_RELOAD_REFUSED, p,
                    "%.*s has refused its last reload, so it runs with its old configuration, and "
                    "may not start again",
                    TEXT(p->name));
-    if (dun_slice_is(p->renewal_failed, "true"))
+    if (p->report.renewal_failed)
         facts_note(all, FINDING_RENEWAL_FAILED, p,
                    "%.*s cannot use a changed certificate or key file, so it runs with the old "
                    "content, and may not start again",
                    TEXT(p->name));
-    if (dun_slice_is(p->restart_needed, "true"))
+    if (p->report.restart_needed)
         facts_note(all, FINDING_RESTART_NEEDED, p,
                    "%.*s has changes in its configuration that wait for a restart", TEXT(p->name));
 }
@@ -104,46 +102,44 @@ static void judge_reload(const struct peer_facts *p, struct findings *all)
 static bool describes_same_cluster(const struct facts *f, const struct finding *finding,
                                    const struct peer_facts *p)
 {
-    static const char *const keys[] = {"id", "name", "remedy"};
     const struct peer_facts *q = f->peers;
     while (q < p && !dun_slice_is(q->name, finding->peer))
         q++;
-    bool same = q < p;
-    for (size_t i = 0; same && i < DUN_COUNT(keys); i++)
-        same = dun_slice_eq(field(p->other_cluster, keys[i]), field(q->other_cluster, keys[i]));
-    return same;
+    return q < p && dun_slice_eq(p->report.other_cluster.id, q->report.other_cluster.id) &&
+           dun_slice_eq(p->report.other_cluster.name, q->report.other_cluster.name) &&
+           dun_slice_eq(p->report.other_cluster.remedy, q->report.other_cluster.remedy);
 }
 
 static void judge_identity(const struct facts *f, const struct peer_facts *p, struct findings *all)
 {
-    if (p->other_cluster.len > 0) {
+    if (p->report.other_cluster.json.len > 0) {
         enum finding_code code =
-            p->two_clusters.len > 0 ? FINDING_TWO_CLUSTERS : FINDING_OTHER_CLUSTER;
+            p->report.two_clusters.len > 0 ? FINDING_TWO_CLUSTERS : FINDING_OTHER_CLUSTER;
         struct finding_list *list = &all->of[code];
         /* The description is a paragraph, so further witnesses are only counted. */
         if (list->count > 0 && describes_same_cluster(f, &list->at[list->count - 1], p)) {
             list->more++;
             return;
         }
-        struct dun_slice text = field_string(p->other_cluster, "description");
+        struct dun_slice text = p->report.other_cluster.description;
         struct finding *found = facts_note(all, code, p, "%.*s: %.*s", TEXT(p->name), TEXT(text));
-        if (found != NULL) dun_buf_slice(&found->remedy, field_string(p->other_cluster, "remedy"));
-    } else if (p->two_clusters.len > 0) {
+        if (found != NULL) dun_buf_slice(&found->remedy, p->report.other_cluster.remedy);
+    } else if (p->report.two_clusters.len > 0) {
         facts_note(all, FINDING_TWO_CLUSTERS, p, "%.*s and %.*s have different histories",
-                   TEXT(p->name), TEXT(p->two_clusters));
+                   TEXT(p->name), TEXT(p->report.two_clusters));
     }
 }
 
 static void judge_spare_set(const struct peer_facts *p, struct findings *all)
 {
-    struct dun_slice set = field_string(p->disk, "history_set_aside");
+    struct dun_slice set = p->report.disk.history_set_aside;
     if (set.len == 0) return;
     struct finding *found = facts_note(all, FINDING_HISTORY_SET_ASIDE, p,
                                        "new settings at %.*s have discarded most of a namespace's "
                                        "history, and it keeps a copy for a day",
                                        TEXT(p->name));
     if (found == NULL) return;
-    uint64_t count = field_u64(p->disk, "history_sets");
+    uint64_t count = p->report.disk.history_sets;
     dun_buf_str(&found->remedy, "to get it back, correct the settings. ");
     if (count > 1) {
         dun_buf_printf(&found->remedy,
@@ -164,20 +160,20 @@ static void judge_spare_set(const struct peer_facts *p, struct findings *all)
 
 static void judge_disk(const struct peer_facts *p, struct findings *all)
 {
-    if (p->disk.len == 0) return;
+    if (p->report.disk.json.len == 0) return;
     judge_spare_set(p, all);
-    uint64_t aside = field_u64(p->disk, "aside");
+    uint64_t aside = p->report.disk.aside;
     if (aside > 0)
         facts_note(
             all, FINDING_FILES_SET_ASIDE, p,
             "%.*s has set files aside %llu time%s, which may hold the only copy of some messages",
             TEXT(p->name), (unsigned long long)aside, aside == 1 ? "" : "s");
-    if (p->is_edge || field(p->disk, "unused").len > 0) return;
-    double room = field_number(p->disk, "bytes") + field_number(p->disk, "free_bytes");
-    double memory = field_number(p->figures, "store_max");
+    if (p->is_edge || p->report.disk.unused.len > 0) return;
+    double room = (double)p->report.disk.bytes + (double)p->report.disk.free_bytes;
+    double memory = (double)p->report.figures.store_max;
     double needed = DUN_DISK_PER_MEMORY * memory + DUN_DISK_EXTRA_BYTES;
-    double sync_ms = field_number(p->disk, "sync_ms");
-    uint64_t hung_s = field_u64(p->disk, "hung_s");
+    double sync_ms = p->report.disk.sync_ms;
+    uint64_t hung_s = p->report.disk.hung_s;
     if (memory > 0 && room < needed)
         facts_note(all, FINDING_DISK_LOW, p,
                    "%.*s has %.0f MiB of disk for its data directory, which may grow to %.0f MiB",
@@ -193,9 +189,9 @@ static void judge_disk(const struct peer_facts *p, struct findings *all)
 
 static void judge_cpu(const struct peer_facts *p, struct findings *all)
 {
-    if (p->cpu_short.len == 0) return;
-    bool core = dun_slice_is(p->cpu_short, "core");
-    int64_t waiting = facts_number(p->cpu_waiting_percent);
+    if (p->report.cpu_short.len == 0) return;
+    bool core = dun_slice_is(p->report.cpu_short, "core");
+    int64_t waiting = p->report.cpu_waiting_percent;
     struct finding *found =
         facts_note(all, FINDING_CPU_SHORT, p, "%.*s is short of processor time: %s ", TEXT(p->name),
                    core ? "its replication thread" : "a worker");
@@ -212,8 +208,8 @@ static void judge_cpu(const struct peer_facts *p, struct findings *all)
 
 static void judge_sources(const struct peer_facts *p, struct findings *all)
 {
-    struct dun_slice why = field_string(p->kafka, "why");
-    bool failing = dun_slice_is(field_string(p->kafka, "state"), "failing");
+    struct dun_slice why = p->report.kafka.why;
+    bool failing = dun_slice_is(p->report.kafka.state, "failing");
     if (failing && dun_slice_starts(why, "topic ")) /* the peer still reads the other topics */
         facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot read %.*s", TEXT(p->name),
                    TEXT(why));
@@ -224,14 +220,15 @@ static void judge_sources(const struct peer_facts *p, struct findings *all)
 
 static void judge_owed(const struct peer_facts *p, struct findings *all)
 {
-    static const struct {
+    const struct {
         const char *setting;
+        uint64_t lost;
         enum finding_code code;
-    } causes[] = {{"max_memory", FINDING_OWED_LOST},
-                  {"history_size", FINDING_OWED_EXPIRED},
-                  {"history_ttl", FINDING_OWED_EXPIRED}};
+    } causes[] = {{"max_memory", p->report.owed.lost.max_memory, FINDING_OWED_LOST},
+                  {"history_size", p->report.owed.lost.history_size, FINDING_OWED_EXPIRED},
+                  {"history_ttl", p->report.owed.lost.history_ttl, FINDING_OWED_EXPIRED}};
     for (size_t i = 0; i < DUN_COUNT(causes); i++) {
-        unsigned long long lost = field_u64(field(p->owed, "lost"), causes[i].setting);
+        unsigned long long lost = causes[i].lost;
         if (lost == 0) continue;
         facts_note(all, causes[i].code, p,
                    "%.*s has dropped %llu message%s that MQTT sessions were owed, because of %s",
@@ -243,17 +240,18 @@ static void judge_owed(const struct peer_facts *p, struct findings *all)
 /* Many small users can pass 100 % unrefused. Release 0.4.0 refuses all there, and does not say so. */
 static const char *describe_refusals(const struct peer_facts *p, bool has_sessions)
 {
-    if (facts_number(p->state_percent) < 100 || dun_slice_is(p->state_refuses, "false")) return "";
-    return has_sessions && p->state_refuses.len != 0
+    struct optional_bool refuses = p->report.state_refuses;
+    if (p->report.state_percent < 100 || (refuses.is_present && !refuses.value)) return "";
+    return has_sessions && refuses.is_present
                ? ", so new ones are refused, at least those of the largest user"
                : ", so new ones are refused";
 }
 
 static void judge_state(const struct peer_facts *p, struct findings *all)
 {
-    int64_t percent = facts_number(p->state_percent);
+    int64_t percent = p->report.state_percent;
     if (percent < STATE_FULL_PERCENT) return;
-    bool has_sessions = field_u64(p->mqtt, "sessions") > 0;
+    bool has_sessions = p->report.mqtt.sessions > 0;
     struct finding *found = facts_note(all, FINDING_VALUES_FULL, p,
                                        "last values%s take %lld %% of store.state_memory at %.*s%s",
                                        has_sessions ? " and MQTT sessions" : "", (long long)percent,
@@ -266,9 +264,8 @@ static void judge_state(const struct peer_facts *p, struct findings *all)
                     "names the largest users");
 }
 
-static void append_namespace(struct dun_buf *text, struct dun_slice object)
+static void append_namespace(struct dun_buf *text, struct dun_slice name)
 {
-    struct dun_slice name = field_string(object, "namespace");
     if (name.len == 0)
         dun_buf_str(text, " in the default namespace");
     else
@@ -277,27 +274,27 @@ static void append_namespace(struct dun_buf *text, struct dun_slice object)
 
 static void judge_shortage(const struct peer_facts *p, struct findings *all)
 {
-    if (p->history_kept_s.len == 0) return;
+    if (!p->report.history_kept_s.is_present) return;
     struct finding *found =
         facts_note(all, FINDING_HISTORY_SHORT, p, "memory is short at %.*s:", TEXT(p->name));
     if (found == NULL) return;
     /* A peer of 0.3.0 names no namespace, because it evicts from all alike. */
-    if (p->history_short.len > 0) {
-        unsigned long long more = field_u64(p->history_short, "more");
-        append_namespace(&found->reason, p->history_short);
+    if (p->report.history_short.json.len > 0) {
+        unsigned long long more = p->report.history_short.more;
+        append_namespace(&found->reason, p->report.history_short.namespace);
         if (more > 0) dun_buf_printf(&found->reason, " (the worst of %llu)", more + 1);
         dun_buf_byte(&found->reason, ',');
         dun_buf_str(&found->remedy, "raise store.max_memory, or limit that namespace with "
                                     "history_size, history_ttl or max_memory");
-        if (p->owed.len != 0)
+        if (p->report.owed.json.len != 0)
             dun_buf_str(
                 &found->remedy,
                 "; in MQTT's namespace, each of those also drops messages that wait for sessions");
     }
     dun_buf_printf(&found->reason, " history is dropped after %lld s",
-                   (long long)facts_number(p->history_kept_s));
+                   (long long)p->report.history_kept_s.value);
     /* If most voters are small, none is reported as keeping less. */
-    double larger = (double)field_u64(p->history_short, "larger_memory");
+    double larger = (double)p->report.history_short.larger_memory;
     if (larger > 0)
         dun_buf_printf(&found->reason, "; another voter has a higher store.max_memory, %.0f MiB",
                        larger / MIB);
@@ -313,7 +310,7 @@ static bool voters_agree_on_namespaces(const struct facts *f)
 
 static void judge_retention(const struct facts *f, const struct peer_facts *p, struct findings *all)
 {
-    struct dun_slice setting = field_string(p->keeps_less, "setting");
+    struct dun_slice setting = p->report.keeps_less.setting;
     bool by_memory = dun_slice_is(setting, "store.max_memory");
     /* A report may be a second older than the reload that ended the difference. */
     if (!p->is_voter || setting.len == 0 || (!by_memory && voters_agree_on_namespaces(f))) return;
@@ -325,9 +322,9 @@ static void judge_retention(const struct facts *f, const struct peer_facts *p, s
         dun_buf_str(&found->reason, "it lacks one of their namespaces");
     else
         dun_buf_printf(&found->reason, "of its %.*s", TEXT(setting));
-    if (field(p->keeps_less, "namespace").len > 0) append_namespace(&found->reason, p->keeps_less);
-    struct dun_slice own = field_string(p->keeps_less, "value"),
-                     usual = field_string(p->keeps_less, "usual");
+    if (p->report.keeps_less.namespace.data != NULL)
+        append_namespace(&found->reason, p->report.keeps_less.namespace);
+    struct dun_slice own = p->report.keeps_less.value, usual = p->report.keeps_less.usual;
     if (own.len > 0)
         dun_buf_printf(&found->reason, ": %.*s, where they have %.*s", TEXT(own), TEXT(usual));
     if (by_memory)
@@ -338,7 +335,7 @@ static void judge_retention(const struct facts *f, const struct peer_facts *p, s
 
 static void judge_tree(const struct peer_facts *p, struct findings *all)
 {
-    int64_t channels = facts_number(p->tree_channels);
+    int64_t channels = p->report.tree_channels;
     if (channels < TREE_FULL_CHANNELS) return;
     const char *effect = channels >= DUN_CHANNELS_PER_GROUP_MAX ? "so new ones are refused"
                          : channels >= TREE_CROWDED_CHANNELS
@@ -346,15 +343,15 @@ static void judge_tree(const struct peer_facts *p, struct findings *all)
                              : "and above 7/8 of that it drops idle ones";
     facts_note(all, FINDING_TREE_FULL, p,
                "at %.*s, the group of the tree '%.*s' has %lld of at most %d channels, %s",
-               TEXT(p->name), TEXT(p->tree), (long long)channels, DUN_CHANNELS_PER_GROUP_MAX,
+               TEXT(p->name), TEXT(p->report.tree), (long long)channels, DUN_CHANNELS_PER_GROUP_MAX,
                effect);
 }
 
 /* Peers of 0.3.0 report only the end of their own certificates, and not their lifetimes. */
 static void judge_certificate_end(const struct peer_facts *p, struct findings *all)
 {
-    int64_t left_s = facts_number(p->certificate_left_s);
-    if (p->certificate_left_s.len == 0 || left_s >= EXPIRING_S) return;
+    int64_t left_s = p->report.certificate_left_s.value;
+    if (!p->report.certificate_left_s.is_present || left_s >= EXPIRING_S) return;
     if (left_s <= 0)
         facts_note(all, FINDING_CERTIFICATE_EXPIRED, p,
                    "a certificate of %.*s has expired, so clients refuse to connect",
@@ -367,13 +364,13 @@ static void judge_certificate_end(const struct peer_facts *p, struct findings *a
 
 static void judge_certificate(const struct peer_facts *p, struct findings *all)
 {
-    struct dun_slice state = field_string(p->certificate, "state");
-    struct dun_slice setting = field_string(p->certificate, "setting");
+    struct dun_slice state = p->report.certificate.state;
+    struct dun_slice setting = p->report.certificate.setting;
     if (state.len == 0) judge_certificate_end(p, all);
     bool early = dun_slice_is(state, "not_yet_valid");
     bool unusable = early || dun_slice_is(state, "expired");
     if (!unusable && !dun_slice_is(state, "expiring")) return;
-    struct dun_slice problem = field_string(p->certificate, "problem");
+    struct dun_slice problem = p->report.certificate.problem;
     const char *effect = dun_slice_is(setting, "api.client_ca") ? ", so API callers are refused"
                          : dun_slice_is(setting, "mqtt.client_ca")
                              ? ", so MQTT clients with certificates are refused"
@@ -388,20 +385,21 @@ static void judge_certificate(const struct peer_facts *p, struct findings *all)
 
 static void judge_clock(const struct peer_facts *p, struct findings *all)
 {
-    double skew_ms = (double)facts_number(p->skew_ms);
+    double skew_ms = (double)p->report.skew_ms;
     double apart_ms = skew_ms < 0 ? -skew_ms : skew_ms;
     if (apart_ms > SKEW_MS)
         facts_note(all, FINDING_CLOCK_SKEW, p,
-                   "different clocks: that of %.*s is %.1f s %s that of %.*s", TEXT(p->skew_peer),
-                   apart_ms / 1000, skew_ms < 0 ? "behind" : "ahead of", TEXT(p->name));
+                   "different clocks: that of %.*s is %.1f s %s that of %.*s",
+                   TEXT(p->report.skew_peer), apart_ms / 1000, skew_ms < 0 ? "behind" : "ahead of",
+                   TEXT(p->name));
 }
 
 static void judge_edge_load(const struct peer_facts *p, struct findings *all)
 {
-    uint64_t behind_ms = field_u64(p->edge, "behind_ms");
-    uint64_t lagging = field_u64(p->edge, "channels_lagging");
-    double used = (double)field_u64(p->edge, "channel_bytes");
-    double budget = (double)field_u64(p->edge, "channel_bytes_max");
+    uint64_t behind_ms = p->report.edge.behind_ms;
+    uint64_t lagging = p->report.edge.channels_lagging;
+    double used = (double)p->report.edge.channel_bytes;
+    double budget = (double)p->report.edge.channel_bytes_max;
     if (lagging > 0)
         facts_note(all, FINDING_EDGE_BEHIND, p, "%.*s is behind its voter in %llu of its channels",
                    TEXT(p->name), (unsigned long long)lagging);
@@ -431,16 +429,16 @@ static struct edge_summary ask_voters(const struct facts *f)
 {
     struct edge_summary s = {0};
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
-        uint64_t count = field_u64(p->of_edges, "dead");
+        uint64_t count = p->report.of_edges.dead;
         if (!p->is_ready) continue;
-        s.required |= dun_slice_is(p->edge_required, "true");
-        s.voters_have_clients |= facts_number(p->clients) > 0;
-        s.unserved |= field_u64(p->of_edges, "unserved_s") >= UNSERVED_S;
-        uint64_t other_key = field_u64(p->of_edges, "other_key");
+        s.required |= p->report.edge_required;
+        s.voters_have_clients |= p->report.clients > 0;
+        s.unserved |= p->report.of_edges.unserved_s >= UNSERVED_S;
+        uint64_t other_key = p->report.of_edges.other_key;
         if (other_key > s.other_key) s.other_key = other_key;
         if (count <= s.dead || count > DUN_PEERS_MAX) continue;
         s.dead = (uint32_t)count;
-        s.dead_names = field_string(p->of_edges, "dead_names");
+        s.dead_names = p->report.of_edges.dead_names;
     }
     return s;
 }
@@ -453,10 +451,10 @@ static void judge_all_edges(const struct facts *f, struct health *v)
     uint32_t drained = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
         if (!p->is_edge || !p->is_ready) continue;
-        if (is_drained(p))
+        if (p->drained)
             drained++;
         else
-            serving += !dun_slice_is(p->credentials_differ, "true");
+            serving += !p->report.credentials_differ;
     }
     v->edges += s.dead;
     v->edges_drained = drained;
@@ -498,8 +496,8 @@ static void judge_all_drained(const struct facts *f, struct findings *all)
 {
     uint32_t drained = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
-        if (!p->is_ready || p->cause.len > 0) continue;
-        if (!is_drained(p)) return;
+        if (!p->is_ready || p->missing.len > 0) continue;
+        if (!p->drained) return;
         drained++;
     }
     if (drained > 0) facts_note(all, FINDING_ALL_DRAINED, NULL, "every ready peer is drained");

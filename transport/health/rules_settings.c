@@ -30,9 +30,9 @@ static void judge_topic_ids(const struct facts *f, struct findings *all)
 {
     const struct peer_facts *with = NULL, *without = NULL;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
-        struct dun_slice uses = field(p->kafka, "topic_ids");
-        if (dun_slice_is(uses, "true")) with = p;
-        if (dun_slice_is(uses, "false")) without = p;
+        struct optional_bool uses = p->report.kafka.topic_ids;
+        if (uses.value) with = p;
+        if (uses.is_present && !uses.value) without = p;
     }
     if (with == NULL || without == NULL) return;
     struct finding *found = facts_note(
@@ -51,8 +51,8 @@ static void judge_storage(const struct facts *f, struct findings *all)
     struct dun_buf list = {0};
     bool differs = false;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
-        struct dun_slice sync = field_string(p->disk, "sync");
-        if (p->report.len == 0) continue;
+        struct dun_slice sync = p->report.disk.sync;
+        if (p->report.json.len == 0) continue;
         if (list.len == 0) usual = sync;
         differs |= !dun_slice_eq(sync, usual);
         dun_buf_printf(&list, "%s%.*s has %s%.*s", list.len > 0 ? ", " : "", TEXT(p->name),
@@ -70,7 +70,7 @@ static bool has_enough_zones(const struct facts *f)
     uint32_t count = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count && count < ZONES_ENOUGH;
          p++) {
-        bool is_new = p->zone.len > 0 && p->cause.len == 0;
+        bool is_new = p->zone.len > 0 && p->missing.len == 0;
         for (uint32_t i = 0; i < count; i++)
             is_new &= !dun_slice_eq(zones[i], p->zone);
         if (is_new) zones[count++] = p->zone;
@@ -106,7 +106,7 @@ static void judge_lists(const struct facts *f, struct findings *all)
     struct dun_buf list = {0};
     uint32_t count = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++)
-        if (dun_slice_is(p->file_differs, "true")) count = list_name(&list, count, p->name);
+        if (p->report.file_differs) count = list_name(&list, count, p->name);
     if (count > 0)
         facts_note(all, FINDING_FILE_DIFFERS, NULL,
                    "%.*s %s a setting of voters that differs from the present voters, %.*s",
@@ -118,7 +118,7 @@ static void judge_lists(const struct facts *f, struct findings *all)
 static void judge_lists_of_others(const struct facts *f, struct findings *all)
 {
     for (const struct peer_facts *p = f->peers + f->voter_count; p < f->peers + f->count; p++) {
-        if (!dun_slice_is(p->file_differs, "true")) continue;
+        if (!p->report.file_differs) continue;
         struct finding *found = facts_note(
             all, FINDING_FILE_DIFFERS, p,
             "%.*s does not vote, and its setting of voters differs from the present voters, %.*s",
@@ -149,8 +149,8 @@ static void judge_founders(const struct facts *f, struct findings *all)
     uint32_t count = 0;
     bool can_return = false;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
-        bool lacks = dun_slice_is(p->file_lacks_voters, "true");
-        can_return |= p->disk.len > 0 || (!lacks && !dun_slice_is(p->file_differs, "true"));
+        bool lacks = p->report.file_lacks_voters;
+        can_return |= p->report.disk.json.len > 0 || (!lacks && !p->report.file_differs);
         if (lacks) count = list_name(&list, count, p->name);
     }
     if (count > 0 && !can_return)

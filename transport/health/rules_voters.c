@@ -28,29 +28,29 @@ static const struct cause {
 
 static bool is_working(const struct peer_facts *p)
 {
-    return p->is_voter && p->is_ready && p->cause.len == 0;
+    return p->is_voter && p->is_ready && p->missing.len == 0;
 }
 
 static bool waits_after_restore(const struct peer_facts *p)
 {
-    return dun_slice_is(p->code, "not_restored") &&
-           (p->cause.len == 0 || dun_slice_is(p->cause, "starting"));
+    return dun_slice_is(p->report.code, "not_restored") &&
+           (p->missing.len == 0 || dun_slice_is(p->missing, "starting"));
 }
 
 /* A peer that is kept out cannot tell which voters run, so it must blame none. */
 static bool judge_joining(const struct facts *f, struct findings *all)
 {
     const struct peer_facts *self = f->self;
-    if (self != NULL && dun_slice_is(self->code, "other_cluster")) {
+    if (self != NULL && dun_slice_is(self->report.code, "other_cluster")) {
         struct finding *found =
             facts_note(all, FINDING_NOT_JOINED, self,
                        "%.*s has another cluster.name or history than the peers that it finds",
                        TEXT(self->name));
-        if (self->two_clusters.len > 0)
+        if (self->report.two_clusters.len > 0)
             dun_buf_str(&found->remedy, "choose the history to keep, as two_clusters says");
         else
             dun_buf_str(&found->remedy, "correct cluster.name or join, and restart this peer");
-    } else if (self != NULL && dun_slice_is(self->code, "wire_version")) {
+    } else if (self != NULL && dun_slice_is(self->report.code, "wire_version")) {
         struct finding *found =
             facts_note(all, FINDING_NOT_JOINED, self,
                        "this peer cannot join the others with the release that it runs");
@@ -76,11 +76,8 @@ static void list_witnesses(const struct facts *f, const struct peer_facts *voter
 {
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
         if (p->is_other) continue;
-        struct dun_slice cause = p == f->self ? voter->cause : dun_slice("", 0);
-        struct json_iter it = field_members(p->report, "missing");
-        for (struct json_member m; json_next_member(&it, &m);)
-            if (m.type == JSON_STRING && dun_slice_eq(m.key, voter->name))
-                cause = dun_slice(m.value.data + 1, m.value.len - 2);
+        struct dun_slice cause = report_missing(&p->report, voter->name);
+        if (cause.len == 0 && p == f->self) cause = voter->missing;
         if (cause.len > 0)
             dun_buf_printf(out, "%s\"%.*s\":\"%.*s\"", out->len > 0 ? "," : "", TEXT(p->name),
                            TEXT(cause));
@@ -90,16 +87,14 @@ static void list_witnesses(const struct facts *f, const struct peer_facts *voter
 static void judge_contact(const struct facts *f, const struct peer_facts *voter,
                           struct findings *all)
 {
-    struct dun_slice code = voter->cause;
+    struct dun_slice code = voter->missing;
     const struct peer_facts *witness = NULL;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
-        struct json_iter it = field_members(p->report, "missing");
-        for (struct json_member m; code.len == 0 && is_working(p) && json_next_member(&it, &m);) {
-            if (m.type != JSON_STRING || !dun_slice_eq(m.key, voter->name)) continue;
-            code = dun_slice(m.value.data + 1, m.value.len - 2);
-            witness = p;
+        if (code.len == 0 && is_working(p)) {
+            code = report_missing(&p->report, voter->name);
+            if (code.len > 0) witness = p;
         }
-        if (code.len > 0 && dun_slice_eq(field_string(p->other_cluster, "peer"), voter->name))
+        if (code.len > 0 && dun_slice_eq(p->report.other_cluster.peer, voter->name))
             code = dun_slice_str("other_cluster");
     }
     if (code.len == 0 || waits_after_restore(voter)) return;
@@ -128,14 +123,13 @@ static int32_t find_spare(const struct facts *f)
     int64_t spare = -(int64_t)(f->voter_count / 2 + 1);
     uint32_t unready = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
-        struct dun_slice said = field(p->figures, "spare");
-        if (p->cause.len > 0) continue;
+        struct optional_i64 said = p->report.figures.spare;
+        if (p->missing.len > 0) continue;
         spare++;
-        unready += p->report.len > 0 && !p->is_ready;
+        unready += p->report.json.len > 0 && !p->is_ready;
         serves |= p->is_ready;
-        if (p->is_ready && said.len > 0 && (!knows || p == f->self) &&
-            facts_number(said) < reported)
-            reported = facts_number(said);
+        if (p->is_ready && said.is_present && (!knows || p == f->self) && said.value < reported)
+            reported = said.value;
     }
     if (!serves || spare < 0 || reported < 0) return -1;
     /* A ready peer proves a majority, even if the others' last reports are from their start. */
@@ -148,7 +142,7 @@ static void note_outage(const struct facts *f, struct findings *all)
     uint32_t reached = 0;
     uint32_t stopping = 0;
     uint32_t hung = 0;
-    bool other_key = f->self != NULL && dun_slice_is(f->self->code, "wrong_key");
+    bool other_key = f->self != NULL && dun_slice_is(f->self->report.code, "wrong_key");
     bool some_run = false;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
         if (waits_after_restore(p)) {
@@ -159,12 +153,13 @@ static void note_outage(const struct facts *f, struct findings *all)
                            TEXT(p->name));
             return;
         }
-        reached += p->cause.len == 0;
-        other_key |= dun_slice_is(p->cause, "other_key");
-        some_run |= dun_slice_starts(p->cause, "other_") || dun_slice_is(p->cause, "no_reply") ||
-                    dun_slice_is(p->cause, "no_replication");
-        stopping += p->cause.len == 0 && p->is_stopping;
-        hung += p->cause.len == 0 && dun_slice_is(p->code, "disk_hung");
+        reached += p->missing.len == 0;
+        other_key |= dun_slice_is(p->missing, "other_key");
+        some_run |= dun_slice_starts(p->missing, "other_") ||
+                    dun_slice_is(p->missing, "no_reply") ||
+                    dun_slice_is(p->missing, "no_replication");
+        stopping += p->missing.len == 0 && p->is_stopping;
+        hung += p->missing.len == 0 && dun_slice_is(p->report.code, "disk_hung");
     }
     if (reached > f->voter_count / 2 && reached - hung <= f->voter_count / 2) {
         struct finding *found = facts_note(all, FINDING_NO_MAJORITY, NULL,
@@ -238,11 +233,11 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
     if (level > 0 && level < field_number(f->cluster, "format_level_max"))
         facts_note(all, FINDING_NOT_UPGRADED, NULL,
                    "the cluster still uses the formats of an earlier release%s",
-                   f->count != 0 && f->peers->owed.len != 0
+                   f->count != 0 && f->peers->report.owed.json.len != 0
                        ? ", so restarts can lose messages that wait for MQTT sessions"
                        : "");
     const struct peer_facts *p = f->peers;
-    while (p < f->peers + f->count && !field_is_true(p->mqtt, "needs_upgrade"))
+    while (p < f->peers + f->count && !p->report.mqtt.needs_upgrade)
         p++;
     if (p < f->peers + f->count)
         facts_note(all, FINDING_UPGRADE_NEEDED, NULL,
@@ -258,7 +253,7 @@ void judge_voters(const struct facts *f, struct health *v)
     if (!judge_joining(f, all)) return;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
         judge_contact(f, p, all);
-        all_ready &= p->is_ready || p->report.len == 0;
+        all_ready &= p->is_ready || p->report.json.len == 0;
     }
     v->spare = find_spare(f);
     if (v->spare < 0) note_outage(f, all);

@@ -1,58 +1,36 @@
 /* transport/loop/feed_health.c: see the header. */
 #include "transport/loop/feed_health.h"
 
-#include "transport/codec/json.h"
 #include "transport/hub/options.h"
+#include "transport/protocol/admin/status.h"
 
-static bool find_u32(struct dun_slice object, const char *name, uint32_t *out)
+static bool is_better(const struct peer_report *other, struct hub_reading mine)
 {
-    struct json_member m;
-    return json_find(object, name, &m) && json_get_u32(m.value, out) == DUN_OK;
-}
-
-/* @feed: the feeds' member of a peer's report. */
-static bool find_reading(struct dun_slice feed, struct hub_reading *out)
-{
-    struct json_member m;
-    return json_find(feed, "reading", &m) && find_u32(m.value, "partitions", &out->logs) &&
-           find_u32(m.value, "failing", &out->failing);
-}
-
-/* @report: what another peer says of itself; see status_write_report(). */
-static bool is_better(struct dun_slice report, const char *feeds, struct hub_reading mine)
-{
-    struct json_member ready, feed;
-    struct hub_reading theirs;
-    if (report.len == 0 || !json_find(report, "ready", &ready) ||
-        !dun_slice_is(ready.value, "true") || !json_find(report, feeds, &feed))
-        return false;
-    return find_reading(feed.value, &theirs) && theirs.logs > mine.logs &&
-           theirs.failing < mine.failing;
+    return other->ready.value && other->kafka.reading.partitions > mine.logs &&
+           other->kafka.reading.failing < mine.failing;
 }
 
 /* NULL: there is none. */
 static const char *find_better_peer(const struct hub *h, const struct hub_status *st,
                                     struct hub_reading mine)
 {
-    struct dun_buf report = {0};
+    struct dun_buf text = {0};
+    struct peer_report report;
     const char *better = NULL;
     for (uint32_t i = 0; i < st->member_count && mine.failing > 0 && better == NULL; i++) {
         const struct hub_member *m = &st->members[i];
         if (!hub_member_live(m) || strcmp(m->name, h->options->name) == 0) continue;
-        report.len = 0;
-        h->ops.report(h->ops.ctx, m->name, &report);
-        if (is_better(dun_buf_view(&report), h->ops.feeds->name, mine)) better = m->name;
+        status_read_report(h, m->name, &text, &report);
+        if (is_better(&report, mine)) better = m->name;
     }
-    dun_buf_deinit(&report);
+    dun_buf_deinit(&text);
     return better;
 }
 
-/* Returns true if the voter with this @report is about to stop, or sends the feeds' clients away. */
-static bool gives_up_feeds(struct dun_slice report)
+/* Returns true if the @voter is about to stop, or sends the feeds' clients away. */
+static bool gives_up_feeds(const struct peer_report *voter)
 {
-    struct json_member code;
-    return json_find(report, "code", &code) &&
-           (dun_slice_is(code.value, "\"draining\"") || dun_slice_is(code.value, "\"kafka_lost\""));
+    return dun_slice_is(voter->code, "draining") || dun_slice_is(voter->code, "kafka_lost");
 }
 
 /* How well this edge's voter reads for it. Returns false if it does not, or that is not known. */
@@ -62,11 +40,11 @@ static bool find_relayed(const struct hub *h, const struct hub_status *st, struc
     if (!st->ready && (st->node.code == NULL || strcmp(st->node.code, "no_majority") != 0))
         return false;
     struct dun_buf text = {0};
-    struct json_member feed;
-    h->ops.report(h->ops.ctx, st->node.edge.voter, &text);
-    struct dun_slice report = dun_buf_view(&text);
-    bool found = report.len != 0 && !gives_up_feeds(report) &&
-                 json_find(report, h->ops.feeds->name, &feed) && find_reading(feed.value, out);
+    struct peer_report voter;
+    status_read_report(h, st->node.edge.voter, &text, &voter);
+    bool found = voter.kafka.reading.json.len != 0 && !gives_up_feeds(&voter);
+    *out = (struct hub_reading){.logs = (uint32_t)voter.kafka.reading.partitions,
+                                .failing = (uint32_t)voter.kafka.reading.failing};
     dun_buf_deinit(&text);
     return found;
 }

@@ -32,17 +32,15 @@ static const char *feeds_state(const struct hub *h, const struct hub_status *st)
     const char *word = feeds->state(feeds->ctx);
     if (!h->sources.relays_feeds || !st->node.edge.cached || strcmp(word, "ok") != 0) return word;
     if (!st->node.contact) return "failing";
-    struct dun_buf report = {0};
-    struct json_member theirs, state;
-    h->ops.report(h->ops.ctx, st->node.edge.voter, &report);
-    if (report.len == 0) /* the first one is on its way */
+    struct dun_buf text = {0};
+    struct peer_report voter;
+    status_read_report(h, st->node.edge.voter, &text, &voter);
+    /* Without a report, the first one is on its way. */
+    if (text.len == 0 || dun_slice_is(voter.kafka.state, "filling"))
         word = "filling";
-    else if (!json_find(dun_buf_view(&report), feeds->name, &theirs) ||
-             !json_find(theirs.value, "state", &state))
+    else if (!dun_slice_is(voter.kafka.state, "ok"))
         word = "failing";
-    else if (!dun_slice_is(state.value, "\"ok\""))
-        word = dun_slice_is(state.value, "\"filling\"") ? "filling" : "failing";
-    dun_buf_deinit(&report);
+    dun_buf_deinit(&text);
     return word;
 }
 

@@ -8,40 +8,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static uint64_t whole_number(struct dun_slice value)
-{
-    uint64_t n = 0;
-    return json_get_u64(value, &n) == DUN_OK ? n : 0;
-}
-
-static double fraction(struct dun_slice value)
-{
-    char text[32];
-    (void)snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.data);
-    return strtod(text, NULL);
-}
-
 void overview_read_report(struct overview_peer *p, struct dun_slice report)
 {
-    struct json_iter it;
-    struct json_member m;
-    struct json_member inner;
-    if (report.len == 0 || json_object(report, &it) != DUN_OK) return;
-    while (json_next_member(&it, &m)) {
-        if (dun_slice_is(m.key, "ready")) {
-            p->ready = dun_slice_is(m.value, "true");
-        } else if (dun_slice_is(m.key, "clients")) {
-            p->clients = whole_number(m.value);
-        } else if (dun_slice_is(m.key, "figures")) {
-            figures_read(m.value, &p->figures);
-        } else if (dun_slice_is(m.key, "kafka") && json_find(m.value, "lag", &inner)) {
-            p->has_kafka = true;
-            p->kafka_lag = whole_number(inner.value);
-        } else if (dun_slice_is(m.key, "disk") && json_find(m.value, "sync_ms", &inner)) {
-            p->has_disk = true;
-            p->sync_ms = fraction(inner.value);
-        }
-    }
+    struct peer_report r;
+    report_read(report, &r);
+    p->ready = r.ready.value;
+    p->clients = r.clients;
+    p->has_kafka = r.kafka.json.len > 0;
+    p->kafka_lag = r.kafka.lag;
+    p->has_disk = r.disk.json.len > 0;
+    p->sync_ms = r.disk.sync_ms;
+    figures_read(r.figures.json, &p->figures);
 }
 
 static int by_name(const void *a, const void *b)

@@ -2,7 +2,6 @@
 #include "transport/protocol/admin/status.h"
 
 #include "base/assert.h"
-#include "transport/codec/field.h"
 #include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/figures.h"
@@ -311,12 +310,9 @@ static uint32_t list_voters(const struct hub_status *st, struct voter out[DUN_VO
 /* Is it ready, and in contact with all others? */
 static bool is_well(struct dun_slice report)
 {
-    struct json_member ready, missing, other;
-    bool yes;
-    return report.len > 0 && json_find(report, "ready", &ready) &&
-           json_get_bool(ready.value, &yes) == DUN_OK && yes &&
-           json_find(report, "missing", &missing) && dun_slice_is(missing.value, "{}") &&
-           !json_find(report, "two_clusters", &other);
+    struct peer_report r;
+    report_read(report, &r);
+    return r.ready.value && dun_slice_is(r.missing, "{}") && r.two_clusters.len == 0;
 }
 
 /* Returns whether all is well with it. */
@@ -388,12 +384,13 @@ static void write_others(const struct hub *h, const struct hub_status *st, struc
 /* An edge knows of a change only from its voter's report. */
 static void write_change(const struct hub *h, const struct node_status *n, struct json_obj *cluster)
 {
-    struct dun_buf report = {0};
+    struct dun_buf text = {0};
+    struct peer_report report;
     write_progress(cluster, &n->change.progress);
     if (!n->edge.cached || n->change.progress.to.count > 0) return;
-    h->ops.report(h->ops.ctx, n->edge.voter, &report);
-    json_obj_raw(cluster, "change", field(dun_buf_view(&report), "change"));
-    dun_buf_deinit(&report);
+    status_read_report(h, n->edge.voter, &text, &report);
+    json_obj_raw(cluster, "change", report.change);
+    dun_buf_deinit(&text);
 }
 
 static void write_credentials(const struct credentials_status *c, struct json_obj *cluster)

@@ -4,6 +4,7 @@
 
 #include "transport/codec/json_obj.h"
 #include "transport/health/health.h"
+#include "transport/health/report.h"
 #include "transport/hub/hub.h"
 #include "transport/protocol/admin/edge_watch.h"
 
@@ -25,5 +26,14 @@ void status_write_edges(const struct edge_watch *w, const struct health *v, stru
 const char *status_state_name(enum swim_state state);
 /* Writes the missing voters as the member @name, such as "causes":{"n2":"dead"}. */
 void status_write_causes(struct json_obj *o, const char *name, const struct node_status *n);
+
+/* Reads what the peer @name has said of itself. @out borrows from @text, which is overwritten. */
+static inline void status_read_report(const struct hub *h, const char *name, struct dun_buf *text,
+                                      struct peer_report *out)
+{
+    text->len = 0;
+    h->ops.report(h->ops.ctx, name, text);
+    report_read(dun_buf_view(text), out);
+}
 
 #endif

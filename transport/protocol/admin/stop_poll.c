@@ -83,47 +83,34 @@ void stop_poll_serve(struct hub *h)
 
 /* ---- replies ---- */
 
-/* Returns the member @key as JSON text, which is empty if there is none. */
-static struct dun_slice member_of(struct dun_slice object, const char *key)
-{
-    struct json_member m;
-    return dun_slice_starts(object, "{") && json_find(object, key, &m) ? m.value : dun_slice("", 0);
-}
-
-static void take_report(struct stop_poll *poll, uint32_t index, struct dun_slice report)
+static void take_report(struct stop_poll *poll, uint32_t index, struct dun_slice json)
 {
     struct stop_facts *f = &poll->facts;
     struct stop_peer *p = &f->peers[index];
-    struct dun_slice code = member_of(report, "code");
-    struct dun_slice kafka = member_of(member_of(report, "kafka"), "state");
-    struct dun_slice spare = member_of(member_of(report, "figures"), "spare");
-    struct dun_slice missing = member_of(report, "missing");
+    struct peer_report r;
+    report_read(json, &r);
     poll->awaited &= ~(1U << index);
     p->replied = true;
     p->down = false;
-    p->ready = dun_slice_is(member_of(report, "ready"), "true");
-    if (!p->voter && member_of(report, "credentials_differ").len != 0) p->ready = false;
-    p->drained = member_of(report, "drained").len != 0;
-    if (!p->voter && p->drained) p->ready = false;
-    p->replicates = p->ready || dun_slice_is(code, "\"credentials_differ\"") ||
-                    dun_slice_is(code, "\"kafka_lost\"");
+    p->ready = r.ready.value && (p->voter || (!r.credentials_differ && !r.drained));
+    p->drained = r.drained;
+    p->replicates = p->ready || dun_slice_is(r.code, "credentials_differ") ||
+                    dun_slice_is(r.code, "kafka_lost");
     /* With `background` it is still ready, but only until its backlog is full. */
-    p->disk_hung = member_of(member_of(report, "disk"), "hung_s").len != 0;
+    p->disk_hung = r.disk.hung_s != 0;
     if (p->disk_hung) p->replicates = false;
-    struct dun_slice reserved = member_of(report, "stop_reserved_s");
-    if (reserved.len == 0 || json_get_u64(reserved, &p->reserved_s) != DUN_OK) p->reserved_s = 0;
-    p->reload_refused = member_of(report, "reload_refused").len != 0 ||
-                        member_of(report, "renewal_failed").len != 0;
-    p->candidate = member_of(report, "spare_candidate").len != 0;
-    f->edge_required |= member_of(report, "edge_required").len != 0;
-    p->no_spare = dun_slice_is(spare, "0") || dun_slice_starts(spare, "-");
-    if (kafka.len != 0) p->kafka = STOP_KAFKA_FAILS;
-    if (dun_slice_is(kafka, "\"ok\"")) p->kafka = STOP_KAFKA_OK;
-    if (dun_slice_is(kafka, "\"filling\"")) p->kafka = STOP_KAFKA_FILLS;
+    p->reserved_s = r.stop_reserved_s;
+    p->reload_refused = r.reload_refused || r.renewal_failed;
+    p->candidate = r.spare_candidate;
+    f->edge_required |= r.edge_required;
+    p->no_spare = r.figures.spare.is_present && r.figures.spare.value <= 0;
+    if (r.kafka.state.len != 0) p->kafka = STOP_KAFKA_FAILS;
+    if (dun_slice_is(r.kafka.state, "ok")) p->kafka = STOP_KAFKA_OK;
+    if (dun_slice_is(r.kafka.state, "filling")) p->kafka = STOP_KAFKA_FILLS;
     for (uint32_t i = 0; i < f->count; i++)
-        if (member_of(missing, f->peers[i].name).len != 0) p->misses |= 1U << i;
+        if (report_missing(&r, dun_slice_str(f->peers[i].name)).len != 0) p->misses |= 1U << i;
     /* The peer has changed its role, and the news has not reached us. */
-    f->changing |= p->ready && p->voter != dun_slice_is(member_of(report, "role"), "\"voter\"");
+    f->changing |= p->ready && p->voter != dun_slice_is(r.role, "voter");
 }
 
 static void destroy_poll(struct proto_http_call *call)

@@ -4,9 +4,9 @@
 #include "transport/protocol/api/api_drain.h"
 
 #include "base/name.h"
-#include "transport/codec/field.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/options.h"
+#include "transport/protocol/admin/status.h"
 
 #include <stdio.h>
 
@@ -88,10 +88,9 @@ static const char *read_request(struct dun_slice body, struct request *q)
 static bool voter_takes_clients(const struct hub *h, const char *name)
 {
     struct dun_buf text = {0};
-    h->ops.report(h->ops.ctx, name, &text);
-    struct dun_slice report = dun_buf_view(&text);
-    bool takes = !field_is_true(report, "edge_required") &&
-                 field_u64(report, "clients") + field_u64(report, "voters_wanted") > 0;
+    struct peer_report r;
+    status_read_report(h, name, &text, &r);
+    bool takes = !r.edge_required && (r.clients > 0 || r.voters_wanted > 0);
     dun_buf_deinit(&text);
     return takes;
 }
