@@ -177,10 +177,7 @@ static int carry_out(struct run *r)
     if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->api.command, r->api.why);
     cluster_names_text(field(r->api.result, "voters"), &r->to);
     cluster_names_text(field(r->api.result, "present"), &r->from);
-    struct dun_slice warning = field(r->api.result, "warning");
-    if (warning.len >= 2)
-        (void)args_fail(EXIT_FINE, "%s: warning: %.*s", r->api.command, (int)warning.len - 2,
-                        (const char *)warning.data + 1);
+    server_api_warn(&r->api);
     if (!r->api.s->json) print_plan(r);
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
     if (!r->request->upgrade && !r->request->cancel && signal(SIGINT, on_interrupt) == SIG_IGN)

@@ -138,6 +138,7 @@ static int run_drain(struct server_api *api, struct drain_request *q)
                        "has not responded, and may yet obey; see dunlin status");
     if (status != EXIT_FINE) return server_api_fail(api, status);
     (void)copy_name(field_string(api->result, "peer"), q->peer); /* for "@" */
+    server_api_warn(api);
     if (q->undo) {
         mover_print(api,
                     "%s %s clients. Run dunlin rebalance to give it a share of the present ones.",

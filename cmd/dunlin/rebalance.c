@@ -9,7 +9,8 @@
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/balance.h"
 #include "cmd/dunlin/mover.h"
-#include "cmd/dunlin/table.h"
+#include "transport/health/clients.h"
+#include "transport/health/facts.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -21,7 +22,6 @@ enum {
     REPORT_MS = 1200,  /* in this time every peer has sent a new report */
     RETURN_MS = 10000, /* how long a round waits for moved clients while none of them reconnects */
     LATE_MS = 5000,    /* and for a peer that should have finished */
-    VOTER_SHARE = 10,  /* voters take part beside edges if they have one in so many clients */
     MISSING_MIN = 10   /* fewer clients than this may have left for their own reasons */
 };
 
@@ -50,33 +50,6 @@ __attribute__((format(printf, 3, 4))) static int set_failure(struct rebalance *r
 
 /* ---- the numbers ---- */
 
-/* Calls of next_peer() walk the voters, and then the other peers. */
-struct peer_walk {
-    struct json_iter voters, others;
-};
-
-static struct peer_walk walk_peers(struct dun_slice status)
-{
-    return (struct peer_walk){field_items(status, "voters"), field_items(status, "others")};
-}
-
-static bool next_peer(struct peer_walk *w, struct dun_slice *peer)
-{
-    struct json_member m;
-    if (!json_next_item(&w->voters, &m)) {
-        w->voters = w->others;
-        w->others = field_items(dun_slice("", 0), "");
-        if (!json_next_item(&w->voters, &m)) return false;
-    }
-    *peer = m.value;
-    return true;
-}
-
-static bool is_edge(struct dun_slice peer)
-{
-    return dun_slice_is(field_string(peer, "role"), "edge");
-}
-
 /* Keeps the status of a voter among @servers. If only edges respond, @admins lists their voters. */
 static bool take_voter_status(struct rebalance *r, const struct client_servers *servers,
                               struct dun_buf *admins)
@@ -87,7 +60,7 @@ static bool take_voter_status(struct rebalance *r, const struct client_servers *
     (void)set_failure(r, EXIT_UNAVAILABLE, "no admin port answered; %s", asks[0].why);
     for (const struct ask *a = asks; a < asks + count && !found; a++) {
         struct dun_slice status = dun_buf_view(&a->status);
-        found = a->answered && !is_edge(status);
+        found = a->answered && !dun_slice_is(field_string(status, "role"), "edge");
         if (found) r->status.len = 0;
         if (found) dun_buf_slice(&r->status, status);
         if (found || admins == NULL || admins->len > 0) continue;
@@ -125,29 +98,20 @@ static bool fetch_status(struct rebalance *r)
     return found;
 }
 
-static bool takes_clients(struct dun_slice peer)
+static bool takes_clients(const struct peer_facts *p)
 {
-    struct dun_slice report = field(peer, "report");
-    return field_is_true(report, "ready") && !field_is_true(report, "drained") &&
-           dun_name_ok(field_string(peer, "name"));
+    return p->report.ready.value && !p->report.drained && dun_name_ok(p->name);
 }
 
-/* A stray client at a voter does not show that clients are sent there. */
-static bool voters_take_part(struct dun_slice status)
+static struct clients_facts count_clients(const struct facts *f)
 {
-    uint64_t all = 0;
-    uint64_t at_voters = 0;
-    bool has_edges = false;
-    bool edge_required = false;
-    struct peer_walk w = walk_peers(status);
-    for (struct dun_slice peer; next_peer(&w, &peer);) {
-        struct dun_slice report = field(peer, "report");
-        all += field_u64(report, "clients");
-        at_voters += is_edge(peer) ? 0 : field_u64(report, "clients");
-        has_edges |= is_edge(peer) && takes_clients(peer);
-        edge_required |= field_is_true(report, "edge_required");
+    struct clients_facts c = {.no_edges = true};
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        *(p->is_edge ? &c.at_edges : &c.at_voters) += p->report.clients;
+        c.no_edges &= !p->is_edge || !takes_clients(p);
+        c.edge_required |= p->report.edge_required;
     }
-    return !edge_required && (!has_edges || (at_voters > 0 && at_voters * VOTER_SHARE >= all));
+    return c;
 }
 
 static bool is_listed(const char *names, struct dun_slice name)
@@ -166,18 +130,19 @@ static struct balance_peer *find_peer(const struct rebalance *r, struct dun_slic
 
 static int choose_peers(struct rebalance *r)
 {
-    struct dun_slice status = dun_buf_view(&r->status);
-    bool with_voters = voters_take_part(status);
-    struct peer_walk w = walk_peers(status);
+    struct facts f;
+    facts_init(&f, dun_buf_view(&r->status));
+    bool with_voters = (clients_evidence(count_clients(&f)) & CLIENTS_FOR_REBALANCE) != 0;
     r->count = 0;
-    for (struct dun_slice peer; r->count < DUN_PEERS_MAX && next_peer(&w, &peer);) {
-        struct dun_slice name = field_string(peer, "name");
-        bool wanted = r->names != NULL ? is_listed(r->names, name) : with_voters || is_edge(peer);
-        if (!wanted || !takes_clients(peer)) continue;
+    for (const struct peer_facts *q = f.peers; q < f.peers + f.count && r->count < DUN_PEERS_MAX;
+         q++) {
+        bool wanted = r->names != NULL ? is_listed(r->names, q->name) : with_voters || q->is_edge;
+        if (!wanted || !takes_clients(q)) continue;
         struct balance_peer *p = &r->peers[r->count++];
         *p = (struct balance_peer){0};
-        memcpy(p->name, name.data, name.len);
+        memcpy(p->name, q->name.data, q->name.len);
     }
+    facts_deinit(&f);
     for (struct dun_slice rest = dun_slice_str(r->names != NULL ? r->names : ""); rest.len > 0;) {
         struct dun_slice name = dun_slice_take(&rest, ',');
         if (find_peer(r, name) == NULL)
@@ -196,21 +161,22 @@ static int choose_peers(struct rebalance *r)
  * still take clients. */
 static uint64_t read_counts(struct rebalance *r, uint32_t *serving)
 {
-    struct peer_walk w = walk_peers(dun_buf_view(&r->status));
+    struct facts f;
     uint64_t moved = 0;
+    facts_init(&f, dun_buf_view(&r->status));
     r->elsewhere = 0;
     *serving = 0;
-    for (struct dun_slice peer; next_peer(&w, &peer);) {
-        struct dun_slice report = field(peer, "report");
-        struct balance_peer *p = find_peer(r, field_string(peer, "name"));
+    for (const struct peer_facts *q = f.peers; q < f.peers + f.count; q++) {
+        struct balance_peer *p = find_peer(r, q->name);
         if (p == NULL) {
-            r->elsewhere += field_u64(report, "clients");
-        } else if (takes_clients(peer)) {
-            p->clients = field_u64(report, "clients");
-            moved += field_u64(report, "clients_moved");
+            r->elsewhere += q->report.clients;
+        } else if (takes_clients(q)) {
+            p->clients = q->report.clients;
+            moved += q->report.clients_moved;
             (*serving)++;
         }
     }
+    facts_deinit(&f);
     return moved;
 }
 

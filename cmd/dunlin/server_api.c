@@ -77,6 +77,13 @@ int server_api_send(struct server_api *a, const struct server_api_call *call)
     return classify_failure(a, call->changes);
 }
 
+void server_api_warn(const struct server_api *a)
+{
+    char text[PROSE_SIZE];
+    if (*table_prose(a->result, "warning", text) != '\0')
+        (void)args_fail(EXIT_FINE, "%s: warning: %s", a->command, text);
+}
+
 void server_api_write_error(const struct server_api *a, struct json_obj *o)
 {
     json_obj_raw(o, "error", a->error);

@@ -41,6 +41,8 @@ void server_api_deinit(struct server_api *a);
  *   EXIT_UNAVAILABLE  no server has responded to the last attempt;
  *   EXIT_REFUSED      the last response is an error. */
 int server_api_send(struct server_api *a, const struct server_api_call *call);
+/* Prints the "warning" in the result, if it has one. */
+void server_api_warn(const struct server_api *a);
 /* Sets a->why. */
 void server_api_explain(struct server_api *a, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

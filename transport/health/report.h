@@ -12,7 +12,7 @@ struct peer_report {
     struct optional_bool ready, state_refuses;
     bool drained, spare_candidate, edge_required, credentials_differ;
     bool file_differs, file_lacks_voters, reload_refused, renewal_failed, restart_needed;
-    uint64_t clients, stop_reserved_s;
+    uint64_t clients, clients_moved, stop_reserved_s;
     int64_t voters_wanted, skew_ms, cpu_waiting_percent, state_percent, tree_channels;
     struct optional_i64 history_kept_s, certificate_left_s;
     struct dun_slice two_clusters, skew_peer, cpu_short, tree;

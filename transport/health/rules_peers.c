@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "transport/health/clients.h"
 
 #include <inttypes.h>
 
@@ -420,19 +421,19 @@ struct edge_summary {
     uint64_t other_key; /* so many of the dead still send, with another cluster key */
     struct dun_slice dead_names;
     bool unserved; /* none has been ready for a while */
-    bool required, voters_have_clients;
+    struct clients_facts clients;
 };
 
 /* The gossip forgets the dead, so the voters remember them (admin/edge_watch.h). A voter that has
  * restarted since knows fewer, and one that is cut off takes all edges for dead. */
 static struct edge_summary ask_voters(const struct facts *f)
 {
-    struct edge_summary s = {0};
+    struct edge_summary s = {.clients.candidates = facts_voters_wanted(f) != 0};
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
         uint64_t count = p->report.of_edges.dead;
         if (!p->is_ready) continue;
-        s.required |= p->report.edge_required;
-        s.voters_have_clients |= p->report.clients > 0;
+        s.clients.edge_required |= p->report.edge_required;
+        s.clients.at_voters += p->report.clients;
         s.unserved |= p->report.of_edges.unserved_s >= UNSERVED_S;
         uint64_t other_key = p->report.of_edges.other_key;
         if (other_key > s.other_key) s.other_key = other_key;
@@ -458,9 +459,7 @@ static void judge_all_edges(const struct facts *f, struct health *v)
     }
     v->edges += s.dead;
     v->edges_drained = drained;
-    /* Clients that reach the voters do not depend on the edges, and among candidates they are spares. */
-    bool outage =
-        serving == 0 && (s.required || (!s.voters_have_clients && facts_voters_wanted(f) == 0));
+    bool outage = serving == 0 && (clients_evidence(s.clients) & CLIENTS_FOR_DRAIN) == 0;
     struct finding *found;
     if (s.dead > 0 && s.other_key > 0) {
         found = facts_note(
@@ -472,7 +471,8 @@ static void judge_all_edges(const struct facts *f, struct health *v)
         found = facts_note(all, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
                            "%.*s died without leaving, and %u of %u edges serve clients",
                            TEXT(s.dead_names), serving, v->edges);
-        if (s.required) dun_buf_str(&found->remedy, finding_kinds[FINDING_EDGES_DEAD].remedy);
+        if (s.clients.edge_required)
+            dun_buf_str(&found->remedy, finding_kinds[FINDING_EDGES_DEAD].remedy);
     } else if (outage && drained > 0) {
         found = facts_note(all, FINDING_NO_EDGES, NULL,
                            "%u of %u edges are drained, and no other serves clients", drained,
@@ -482,11 +482,11 @@ static void judge_all_edges(const struct facts *f, struct health *v)
         found = facts_note(all, FINDING_NO_EDGES, NULL,
                            "every ready edge refuses tokens or API keys that the voters accept");
         dun_buf_str(&found->remedy, finding_kinds[FINDING_SECRETS_DIFFER].remedy);
-    } else if (outage && v->edges > 0 && (s.unserved || s.required)) {
+    } else if (outage && v->edges > 0 && (s.unserved || s.clients.edge_required)) {
         found = facts_note(all, FINDING_NO_EDGES, NULL, "edges run, but 0 of %u serve clients",
                            v->edges);
         dun_buf_str(&found->remedy, "see why they are not ready");
-    } else if (outage && s.required) {
+    } else if (outage && s.clients.edge_required) {
         found = facts_note(all, FINDING_NO_EDGES, NULL, "no edge runs, and edge.required is set");
         dun_buf_str(&found->remedy, "start edges");
     }

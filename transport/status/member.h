@@ -35,6 +35,11 @@ static inline bool hub_member_live(const struct hub_member *m)
            (m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT);
 }
 
+static inline bool hub_member_takes_clients(const struct hub_member *m)
+{
+    return hub_member_live(m) && m->ready && !m->drained && !m->stopping;
+}
+
 /* "voter", "learner", "edge" or "none". */
 const char *hub_member_role(const struct hub_member *m);
 /* @sorted is sorted by name. NULL: none has this name. */

@@ -2,6 +2,7 @@
 #include "transport/protocol/admin/can_stop.h"
 
 #include "base/assert.h"
+#include "transport/health/clients.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -159,9 +160,10 @@ static struct stop_verdict judge_peer(const struct stop_facts *f)
                             "a change of voters is under way; wait for its end");
     if (self->voter) return judge_voter(f, &r);
     if (self->down) return make_verdict(YES, "already_down", "it is down already");
-    /* Among candidates, clients use all machines alike, so the last spare may go too. */
-    bool is_spare = self->candidate && !f->edge_required;
-    return self->edge && !is_spare ? judge_edge(f) : make_verdict(YES, "ok", "it does not vote");
+    struct clients_facts clients = {.edge_required = f->edge_required,
+                                    .candidates = self->candidate};
+    if (self->edge && (clients_evidence(clients) & CLIENTS_FOR_STOP) == 0) return judge_edge(f);
+    return make_verdict(YES, "ok", "it does not vote");
 }
 
 struct stop_verdict can_stop(const struct stop_facts *f)

@@ -208,11 +208,6 @@ static void ask_peer(struct stop_poll *poll, const struct hub_status *st, const 
     dun_buf_deinit(&b);
 }
 
-static bool takes_clients(const struct hub_member *m)
-{
-    return m->ready && !m->drained && !m->stopping && hub_member_live(m);
-}
-
 static void ask_peers(struct stop_poll *poll, const char *name)
 {
     struct hub *h = poll->session->hub;
@@ -223,12 +218,14 @@ static void ask_peers(struct stop_poll *poll, const char *name)
     for (uint32_t i = 0; i < voters->count; i++)
         if (strcmp(voters->at[i], name) != 0) ask_peer(poll, &st, voters->at[i]);
     for (const struct hub_member *m = st.members; m < st.members + st.member_count; m++)
-        poll->facts.others_take_clients |= takes_clients(m) && !voter_names_has(voters, m->name);
+        poll->facts.others_take_clients |=
+            hub_member_takes_clients(m) && !voter_names_has(voters, m->name);
     if (!poll->facts.peers[0].edge) return;
     /* One ready edge is enough. The random start lets a repeated question find it among many. */
     for (uint32_t i = 0; i < st.member_count && poll->facts.count < STOP_PEERS_MAX; i++) {
         const struct hub_member *m = &st.members[(poll->id + i) % st.member_count];
-        if (m->edge && takes_clients(m) && strcmp(m->name, name) != 0) ask_peer(poll, &st, m->name);
+        if (m->edge && hub_member_takes_clients(m) && strcmp(m->name, name) != 0)
+            ask_peer(poll, &st, m->name);
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/name.h"
 #include "transport/codec/utf8.h"
+#include "transport/health/clients.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/status.h"
 
@@ -84,39 +85,45 @@ static const char *read_request(struct dun_slice body, struct request *q)
 
 /* ---- at the peer that is named ---- */
 
-/* Clients are sent to voters too if these have some, or if all peers are candidates. */
-static bool voter_takes_clients(const struct hub *h, const char *name)
-{
-    struct dun_buf text = {0};
-    struct peer_report r;
-    status_read_report(h, name, &text, &r);
-    bool takes = !r.edge_required && (r.clients > 0 || r.voters_wanted > 0);
-    dun_buf_deinit(&text);
-    return takes;
-}
+struct alternative {
+    char name[DUN_NAME_MAX + 1]; /* of a peer that takes clients; "": none was looked for */
+    bool is_doubtful;            /* only voters do, and they have under a tenth of the clients */
+};
 
-/* Returns a refusal, or NULL after it has set *@found to a peer that takes clients. */
+/* Returns a refusal, or NULL after it has filled in @out. */
 static const char *find_alternative(const struct hub *h, const struct hub_status *st,
-                                    const char **found)
+                                    struct alternative *out)
 {
-    bool any = false;
-    for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++) {
-        if (!hub_member_live(m) || !m->ready || m->drained || m->stopping ||
-            strcmp(m->name, h->options->name) == 0)
-            continue;
-        if (!st->node.edge.cached || m->edge || voter_takes_clients(h, m->name)) {
-            *found = m->name;
-            return NULL;
-        }
+    struct clients_facts all = {.at_edges = st->counters[COUNTER_CLIENTS]};
+    struct dun_buf text = {0};
+    bool any = false, is_certain = false;
+    for (const struct hub_member *m = st->members;
+         m < st->members + st->member_count && !is_certain; m++) {
+        if (!hub_member_takes_clients(m) || strcmp(m->name, h->options->name) == 0) continue;
         any = true;
+        is_certain = !st->node.edge.cached || m->edge;
+        if (!is_certain) {
+            struct peer_report r;
+            status_read_report(h, m->name, &text, &r);
+            struct clients_facts voter = {.edge_required = r.edge_required,
+                                          .candidates = r.voters_wanted > 0,
+                                          .at_voters = r.clients};
+            if ((clients_evidence(voter) & CLIENTS_FOR_DRAIN) == 0) continue;
+            all.at_voters += voter.at_voters;
+            all.candidates |= voter.candidates;
+        }
+        if (out->name[0] == '\0') memcpy(out->name, m->name, sizeof out->name);
     }
+    dun_buf_deinit(&text);
+    out->is_doubtful = !is_certain && clients_evidence(all) == CLIENTS_SOME;
+    if (out->name[0] != '\0') return NULL;
     return any ? "last_edge: no other edge takes clients; start one, or use --force if clients "
                  "also connect to voters"
                : "last_peer: no other peer takes clients; start one, or use --force";
 }
 
 static const char *check_request(const struct hub *h, const struct hub_status *st,
-                                 const struct request *q, const char **alternative)
+                                 const struct request *q, struct alternative *alternative)
 {
     if (st->drain.mode == DRAIN_FOR_STOP || strcmp(st->node.code, "draining") == 0)
         return "stopping: this peer is stopping, and moves its clients by itself";
@@ -136,8 +143,8 @@ static struct drain_order order_of(const struct request *q, const struct hub_sta
     return order;
 }
 
-static void write_result(const struct hub *h, const struct hub_status *st, const char *alternative,
-                         struct dun_buf *b)
+static void write_result(const struct hub *h, const struct hub_status *st,
+                         const struct alternative *alternative, struct dun_buf *b)
 {
     uint64_t clients = st->counters[COUNTER_CLIENTS];
     const char *state = st->drain.all_refuse && clients == 0 ? "drained" : "draining";
@@ -151,7 +158,12 @@ static void write_result(const struct hub *h, const struct hub_status *st, const
     json_obj_u64_always(&o, "rate", st->drain.rate);
     json_obj_u64_always(&o, "admits_s",
                         (drain_admits_ms(DRAIN_BY_ORDER, st->drain.time_ms) + 999) / 1000);
-    json_obj_str(&o, "alternative", alternative);
+    json_obj_str(&o, "alternative", alternative->name);
+    if (alternative->is_doubtful)
+        json_obj_str(&o, "warning",
+                     "no other edge takes clients, and the voters have less than a tenth of them; "
+                     "check that "
+                     "your balancer or DNS sends clients to the voters");
     json_obj_end(&o);
     json_obj_end(&reply);
 }
@@ -162,16 +174,16 @@ static const char *carry_out(struct hub *h, const struct request *q, struct dun_
     struct hub_status st;
     if (h->ops.drain == NULL) return "this peer cannot move clients";
     h->ops.status(h->ops.ctx, &st);
-    const char *alternative = "";
+    struct alternative alternative = {0};
     const char *refusal = check_request(h, &st, q, &alternative);
     if (refusal != NULL) return refusal;
     if (!q->dry_run) {
         struct drain_order order = order_of(q, &st);
         h->ops.drain(h->ops.ctx, &order);
         h->ops.status(h->ops.ctx, &st);
-        alternative = ""; /* it was borrowed from the earlier status */
+        alternative.name[0] = '\0'; /* only a dry run names it */
     }
-    write_result(h, &st, alternative, out);
+    write_result(h, &st, &alternative, out);
     return NULL;
 }
 
