@@ -3,6 +3,7 @@
  * Claim: only valid orders are given, and a call for another peer gets exactly one response. */
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/transport/hub_fake.h"
+#include "transport/hub/bus/request.h"
 #include "transport/protocol/api/api_drain.h"
 #include "transport/protocol/route.h"
 
@@ -43,9 +44,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         receive_message(&f->hub, &b);
     }
     session_init(&s, &f->hub, &protocol_http);
+    struct dun_prng ids = f->hub.prng;
+    uint64_t id = dun_prng_next(&ids);
     session_receive(&s, request, sizeof request - 1);
     DUN_ASSERT(session_busy(&s) && s.out_count == 0);
-    uint64_t id = api_call(&s)->forwarded.id;
+    DUN_ASSERT(request_find(&f->hub, BUS_DRAIN_REPLY, id) == &s);
     for (int repeat = 0; repeat < 2; repeat++) {
         bus_begin(&b, BUS_DRAIN_REPLY);
         mp_write_uint(&b, id);
@@ -53,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         receive_message(&f->hub, &b);
     }
     fx_hub_time(&f->hub, f->hub.now_ms + 2000, f->hub.wall_ms);
-    api_drain_tick(&f->hub);
+    request_tick(&f->hub);
     DUN_ASSERT(!session_busy(&s) && s.out_count == 1);
     session_deinit(&s);
     fx_deinit(f);

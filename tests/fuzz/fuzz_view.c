@@ -3,6 +3,7 @@
  * Claim: the request gets exactly one answer, whatever comes. */
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/transport/hub_fake.h"
+#include "transport/hub/bus/request.h"
 #include "transport/protocol/admin/dashboard.h"
 #include "transport/protocol/route.h"
 
@@ -46,7 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     receive(&f->hub, BUS_VIEW_PART, id, dun_slice(data, size));
     receive(&f->hub, BUS_VIEW_PART, id, dun_slice(data, size));
     fx_hub_time(&f->hub, f->hub.now_ms + 1000, f->hub.wall_ms);
-    view_tick(&f->hub);
+    request_tick(&f->hub);
     DUN_ASSERT(!session_busy(&s) && s.out_count == 1);
     session_deinit(&s);
     view_deinit(&d->view);

@@ -41,11 +41,10 @@
 #include "transport/hub/publish/publish.h"
 
 /* 5. If the protocol needs them: relay_create() takes commands that come by another connection, and
- * confirm_relayed() waits for their arrival. history_ask() reads a channel for which
+ * relay_confirm() waits for their arrival. history_ask() reads a channel for which
  * hub_log_has_history() holds. */
 #include "transport/hub/bus/relay.h"
 #include "transport/hub/log/history.h"
 #include "transport/hub/log/log.h"
-#include "transport/hub/publish/confirm.h"
 
 #endif

@@ -43,7 +43,7 @@ void hub_deinit(struct hub *h)
     broadcast_stop(h, DUN_E_UNREADY);
     dun_map_deinit(&h->channels.by_name);
     dun_map_deinit(&h->relays);
-    dun_map_deinit(&h->relay_questions);
+    dun_map_deinit(&h->bus.requests);
     dun_map_deinit(&h->conflation.windows);
     wait_forget(h, NULL);
     replicated_deinit(&h->sources.replicated);
@@ -95,6 +95,7 @@ void hub_tick(struct hub *h)
     feed_source_tick(&h->sources.feed, h->now_ms);
     (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
     wait_tick(h);
+    request_tick(h);
     pages_tick(h);
     tree_reader_tick(&h->sources.trees, h->now_ms);
     tick_flows(h);

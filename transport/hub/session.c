@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/bus/request.h"
 #include "transport/hub/conn/backend.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/cursor.h"
@@ -43,7 +44,7 @@ static void trim_extra(struct session *s)
     const struct session_extra *x = s->extra;
     if (x == &session_no_extra || session_half_read(s) > 0 || x->asking != NULL || x->pending != 0)
         return;
-    if (x->message.open || x->flow != NULL) return;
+    if (x->message.open || x->flow != NULL || x->request != NULL) return;
     if (!pace_held(s) && !quota_remembers(s) && !is_chosen(s)) free_extra(s);
 }
 
@@ -277,6 +278,7 @@ void session_deinit(struct session *s)
     if (h->hooks.session_closed != NULL) h->hooks.session_closed(s);
     give_user_share(s);
     cancel_backend(s);
+    request_drop(s);
     session_forget_choice(s);
     if (s->settled) h->clients.count--;
     if (s->settled && s->phase != SESSION_OPEN) h->clients.ending--;

@@ -242,7 +242,6 @@ static void on_tick(uv_timer_t *t)
     check_deadlines(w);
     accept_tick(&w->accept);
     conns_tick(&w->conns);
-    api_drain_tick(&w->hub);
     if (w->hub.mode.draining)
         on_move(&w->move); /* a client may have logged in since the last step */
     if (w->index == 0) send_report(w);

@@ -95,7 +95,8 @@ static void distrust_old(struct hub_status *st, uint64_t age_ms)
 
 _Static_assert((int)LOOP_WORKERS_MAX <= (int)HUB_WORKERS_MAX, "each has a place in the status");
 
-static void lend_members(struct worker_ops *o, struct hub_status *st)
+/* Returns NULL until the core has published any. */
+static const struct loop_members *lend_members(struct worker_ops *o)
 {
     if (!o->members_lent) {
         loop_members_unref(o->members);
@@ -103,11 +104,24 @@ static void lend_members(struct worker_ops *o, struct hub_status *st)
         o->members = loop_members_ref(o->l->members);
         pthread_mutex_unlock(&o->l->status_lock);
     }
-    if (o->members == NULL) return;
-    o->members_lent = true;
-    st->members = o->members->at;
-    st->member_count = o->members->count;
-    st->totals = o->members->totals;
+    o->members_lent = o->members != NULL;
+    return o->members;
+}
+
+static const struct hub_member *ops_member(void *ctx, struct dun_slice name)
+{
+    const struct loop_members *all = lend_members(ctx);
+    const struct hub_member *m = all == NULL ? NULL : hub_member_find(all->at, all->count, name);
+    return m != NULL && hub_member_live(m) ? m : NULL;
+}
+
+static uint32_t ops_format_level(void *ctx)
+{
+    struct loop *l = ((struct worker_ops *)ctx)->l;
+    pthread_mutex_lock(&l->status_lock);
+    uint32_t level = l->status.node.change.level;
+    pthread_mutex_unlock(&l->status_lock);
+    return level;
 }
 
 void worker_ops_end_turn(struct worker_ops *o)
@@ -119,7 +133,12 @@ static void ops_status(void *ctx, struct hub_status *out)
 {
     struct loop *l = ((struct worker_ops *)ctx)->l;
     distrust_old(out, loop_status(l, out));
-    lend_members(ctx, out);
+    const struct loop_members *members = lend_members(ctx);
+    if (members != NULL) {
+        out->members = members->at;
+        out->member_count = members->count;
+        out->totals = members->totals;
+    }
     for (uint32_t i = 0; i < l->config.workers; i++) {
         const struct counters *c = &l->hubs[i]->counters;
         counter_sum(c, out->counters);
@@ -190,6 +209,8 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .change_voters = ops_change_voters,
                             .drain = ops_drain,
                             .status = ops_status,
+                            .member = ops_member,
+                            .format_level = ops_format_level,
                             .report = ops_report,
                             .user_take = limited ? ops_user_take : NULL,
                             .user_give = ops_user_give,

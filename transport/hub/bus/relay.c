@@ -2,13 +2,13 @@
 #include "transport/hub/bus/relay.h"
 
 #include "base/alloc.h"
-#include "transport/hub/bus/bus.h"
 
 #include <sodium.h>
 
 /* Only the other peer can tell whether a key is right, so strangers could fill the link to it. Long
  * posts therefore share a budget. Short ones, such as pongs, are not held up by them. */
 enum { SHORT_MAX = 1024, LONG_BYTES_A_SECOND = 8 << 20 };
+enum { CONFIRM_MS = 5000 }; /* The SDKs give a command this long. */
 
 static uint64_t hash_of(const struct hub *h, const uint8_t *key)
 {
@@ -65,12 +65,10 @@ static bool spend(struct hub *h, size_t bytes)
 dun_err relay_send(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
                    struct dun_slice commands)
 {
-    struct hub_status st;
     struct dun_buf b = {0};
     if (commands.len > RELAY_COMMANDS_MAX) return DUN_E_TOO_BIG;
     if (post_here(h, key, commands)) return DUN_OK;
-    h->ops.status(h->ops.ctx, &st);
-    const struct hub_member *to = hub_live_member(&st, peer);
+    const struct hub_member *to = h->ops.member(h->ops.ctx, peer);
     if (to == NULL) return DUN_E_UNKNOWN;
     if (!spend(h, commands.len)) return DUN_E_OVERLOADED;
     bus_begin(&b, BUS_RELAY);
@@ -81,27 +79,21 @@ dun_err relay_send(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY
     return e;
 }
 
-bool relay_ask(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
-               struct relay_question *q)
+bool relay_confirm(struct session *s, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
+                   request_handler done)
 {
-    struct hub_status st;
+    struct hub *h = s->hub;
     struct dun_buf b = {0};
-    if (relay_find(h, key) != NULL) return false;
-    h->ops.status(h->ops.ctx, &st);
-    const struct hub_member *to = hub_live_member(&st, peer);
-    if (to == NULL || !format_is_allowed(FORMAT_RELAY_ASK, st.node.change.level)) return false;
-    dun_map_insert(&h->relay_questions, &q->node, dun_prng_next(&h->prng));
+    const struct hub_member *to =
+        relay_find(h, key) == NULL ? h->ops.member(h->ops.ctx, peer) : NULL;
+    if (to == NULL || !format_is_allowed(FORMAT_RELAY_ASK, h->ops.format_level(h->ops.ctx)))
+        return false;
     bus_begin(&b, BUS_RELAY_ASK);
     mp_write_bytes(&b, dun_slice(key, RELAY_KEY_BYTES));
-    mp_write_uint(&b, q->node.hash);
+    mp_write_uint(&b, request_begin(s, BUS_RELAY_TAKEN, CONFIRM_MS, done));
     bus_cast(h, to->name, &b);
     dun_buf_deinit(&b);
     return true;
-}
-
-void relay_forget(struct hub *h, struct relay_question *q)
-{
-    dun_map_remove(&h->relay_questions, &q->node);
 }
 
 /* The bus keeps the order, so no command that was sent before the question is still on its way. */
@@ -120,9 +112,8 @@ static void on_ask(struct hub *h, const char *from_peer, struct mp_reader *r)
 static void on_taken(struct hub *h, const char *from_peer, struct mp_reader *r)
 {
     (void)from_peer;
-    struct relay_question *q =
-        DUN_ITEM(dun_map_get(&h->relay_questions, mp_read_uint(r)), struct relay_question, node);
-    if (q != NULL && mp_at_end(r)) q->confirmed(q);
+    struct session *s = request_find(h, BUS_RELAY_TAKEN, mp_read_uint(r));
+    if (s != NULL && mp_at_end(r)) request_complete(s);
 }
 
 static void on_commands(struct hub *h, const char *from_peer, struct mp_reader *r)

@@ -8,7 +8,7 @@
 #ifndef DUN_TRANSPORT_HUB_BUS_RELAY_H
 #define DUN_TRANSPORT_HUB_BUS_RELAY_H
 
-#include "base/mp.h"
+#include "transport/hub/bus/request.h"
 #include "transport/hub/conn/session_io.h"
 
 enum {
@@ -34,18 +34,10 @@ bool relay_read_key(struct dun_slice text, uint8_t key[RELAY_KEY_BYTES]);
  * Errors: DUN_E_UNKNOWN no live peer has this name; DUN_E_TOO_BIG; DUN_E_OVERLOADED. */
 dun_err relay_send(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
                    struct dun_slice commands) DUN_MUST_USE;
-
-struct relay_question {
-    struct dun_map_node node;
-    void (*confirmed)(struct relay_question *q);
-};
-
-/* Asks the session to confirm what this worker has sent to it. The reply may never come, and the
- * caller must end @q with relay_forget() in either case. Returns false if there is nothing to wait
- * for, because the session is at this worker, or its peer may be too old to reply. */
-bool relay_ask(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
-               struct relay_question *q);
-void relay_forget(struct hub *h, struct relay_question *q);
+/* Call it after relay_send(). Makes @s wait until the session has the commands (request.h). Returns false
+ * if there is nothing to wait for, because the session is at this worker, or its peer may be too old to reply. */
+bool relay_confirm(struct session *s, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
+                   request_handler done);
 
 void relay_listen(struct hub *h);
 

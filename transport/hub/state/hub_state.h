@@ -242,6 +242,7 @@ enum { BUS_TYPES_MAX = 64 };
 /* See bus/bus.h. */
 struct bus {
     bus_handler handlers[BUS_TYPES_MAX];
+    struct dun_map requests; /* see bus/request.h */
 };
 
 enum { LARGE_KEPT_MAX = 16 };
@@ -312,9 +313,8 @@ struct hub {
 
     /* ---- bus/ ---- */
     struct bus bus;
-    struct dun_map relays, relay_questions; /* see relay.h */
-    struct dun_rate_window relayed;         /* bytes of long commands handed on, each second */
-    struct dun_list forwarded; /* API calls that wait for another peer, the oldest first */
+    struct dun_map relays;          /* see relay.h */
+    struct dun_rate_window relayed; /* bytes of long commands handed on, each second */
 
     /* ---- conn/ ---- */
     struct large large;

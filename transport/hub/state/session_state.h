@@ -64,6 +64,7 @@ struct session_extra {
     struct flow *flow;      /* NULL: it is not recovering; see flow.h */
     struct dun_buf backlog; /* whole commands that wait; the protocol changes it in input() only */
     struct backend_request *asking; /* NULL: it does not wait for the backend */
+    struct bus_request *request;    /* NULL: it does not wait for another peer */
     struct dun_list_node in_paused; /* see pace.c */
     struct dun_list_node in_chosen; /* see move.h */
     uint32_t paused_s;              /* when its last pause ended */

@@ -2,6 +2,7 @@
 #include "transport/protocol/admin/stop_poll.h"
 
 #include "base/name.h"
+#include "transport/hub/bus/request.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/can_stop.h"
 #include "transport/protocol/admin/dashboard.h"
@@ -18,9 +19,8 @@ enum {
 
 struct stop_poll {
     struct proto_http_call http;
-    struct dun_list_node node;
     struct session *session;
-    uint64_t id, asked_ms;
+    uint64_t id;
     uint64_t reserve_ms; /* how long a yes holds; 0: it reserves nothing */
     struct stop_facts facts;
     uint32_t awaited; /* a bit for each index of facts.peers */
@@ -33,9 +33,7 @@ static struct stop_polls *polls_of(const struct hub *h)
 
 static void show_reservation(const struct hub *h)
 {
-    uint64_t until_ms = polls_of(h)->reserved_ms;
-    DUN_LIST_EACH (poll, &polls_of(h)->waiting, const struct stop_poll, node)
-        if (poll->reserve_ms != 0) until_ms = HUB_STOP_UNDECIDED;
+    uint64_t until_ms = polls_of(h)->reserving > 0 ? HUB_STOP_UNDECIDED : polls_of(h)->reserved_ms;
     h->ops.dashboard->reserve_stop(h->ops.dashboard->ctx, until_ms);
 }
 
@@ -116,7 +114,7 @@ static void take_report(struct stop_poll *poll, uint32_t index, struct dun_slice
 static void destroy_poll(struct proto_http_call *call)
 {
     struct stop_poll *poll = DUN_CONTAINER(call, struct stop_poll, http);
-    dun_list_remove(&poll->node);
+    polls_of(poll->session->hub)->reserving -= poll->reserve_ms != 0;
     if (poll->reserve_ms != 0) show_reservation(poll->session->hub);
     dun_free(poll);
 }
@@ -148,28 +146,29 @@ static void send_verdict(struct stop_poll *poll)
                       "Cache-Control: no-store\r\n");
 }
 
-static void finish_if_due(struct stop_poll *poll)
+static struct stop_poll *poll_of(struct session *s)
 {
-    struct session *s = poll->session;
-    if (poll->awaited != 0 && s->hub->now_ms - poll->asked_ms < REPLY_MS) return;
-    send_verdict(poll);
+    return DUN_CONTAINER(proto_http_call(s), struct stop_poll, http);
+}
+
+static void end_poll(struct session *s, bool replied)
+{
+    (void)replied; /* the facts show who is silent */
+    send_verdict(poll_of(s));
     session_resume(s);
 }
 
 static void on_reply(struct hub *h, const char *from_peer, struct mp_reader *r)
 {
-    uint64_t id = mp_read_uint(r);
+    struct session *s = request_find(h, BUS_STOP_REPLY, mp_read_uint(r));
     bool changing = mp_read_bool(r);
     struct dun_slice report = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
-    if (!mp_at_end(r) || json_check_type(report, JSON_OBJECT) != DUN_OK) return;
-    DUN_LIST_EACH (poll, &polls_of(h)->waiting, struct stop_poll, node) {
-        if (poll->id != id) continue;
-        for (uint32_t i = 0; i < poll->facts.count; i++)
-            if (strcmp(poll->facts.peers[i].name, from_peer) == 0) take_report(poll, i, report);
-        poll->facts.changing |= changing;
-        finish_if_due(poll);
-        return;
-    }
+    if (s == NULL || !mp_at_end(r) || json_check_type(report, JSON_OBJECT) != DUN_OK) return;
+    struct stop_poll *poll = poll_of(s);
+    for (uint32_t i = 0; i < poll->facts.count; i++)
+        if (strcmp(poll->facts.peers[i].name, from_peer) == 0) take_report(poll, i, report);
+    poll->facts.changing |= changing;
+    if (poll->awaited == 0) request_complete(s);
 }
 
 void stop_poll_listen(struct hub *h)
@@ -180,8 +179,6 @@ void stop_poll_listen(struct hub *h)
 void stop_poll_tick(struct hub *h)
 {
     polls_of(h)->begun = 0;
-    DUN_LIST_EACH_SAFE (poll, &polls_of(h)->waiting, struct stop_poll, node)
-        finish_if_due(poll);
 }
 
 /* ---- the request ---- */
@@ -239,14 +236,15 @@ static void begin_poll(struct session *s, const char *name, uint64_t reserve_ms)
     struct stop_poll *poll = dun_malloc(sizeof *poll);
     *poll = (struct stop_poll){.http.destroy = destroy_poll,
                                .session = s,
-                               .id = dun_prng_next(&h->prng),
-                               .asked_ms = h->now_ms,
+                               .id = request_begin(s, BUS_STOP_REPLY, REPLY_MS, end_poll),
                                .reserve_ms = reserve_ms};
-    dun_list_append(&polls_of(h)->waiting, &poll->node);
+    polls_of(h)->reserving += reserve_ms != 0;
     if (reserve_ms != 0) show_reservation(h);
     proto_http_wait(s, &poll->http);
     ask_peers(poll, name);
-    if (poll->awaited == 0) send_verdict(poll);
+    if (poll->awaited != 0) return;
+    request_drop(s);
+    send_verdict(poll);
 }
 
 void stop_poll_request(struct session *s, const struct http_request *req)

@@ -12,9 +12,9 @@
 
 /* Zero-initialise to start. */
 struct stop_polls {
-    struct dun_list waiting; /* at most one for each connection */
-    uint32_t begun;          /* since the last tick */
-    uint64_t reserved_ms;    /* when the last reservation that got a yes ends */
+    uint32_t reserving;   /* polls that are to reserve a stop, and still wait */
+    uint32_t begun;       /* since the last tick */
+    uint64_t reserved_ms; /* when the last reservation that got a yes ends */
 };
 
 /* Makes @h reply to other peers. Call it for one worker, since a peer may have no admin listener. */

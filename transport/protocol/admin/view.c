@@ -2,6 +2,7 @@
 #include "transport/protocol/admin/view.h"
 
 #include "transport/codec/utf8.h"
+#include "transport/hub/bus/request.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
 #include "transport/protocol/admin/status.h"
@@ -19,10 +20,8 @@ _Static_assert(PART_MAX + 1024 <= DUN_PACKET_SOFT_MAX, "a part fits into a packe
 
 struct question {
     struct proto_http_call http;
-    struct dun_list_node node;
-    struct session *session;
     enum view_topic topic;
-    uint64_t id, after, asked_ms;
+    uint64_t after;
     char voter[DUN_NAME_MAX + 1];
     struct dun_buf answer; /* the parts so far */
 };
@@ -136,47 +135,42 @@ static void on_ask(struct hub *h, const char *from_peer, struct mp_reader *r)
 static void destroy_question(struct proto_http_call *call)
 {
     struct question *q = DUN_CONTAINER(call, struct question, http);
-    dun_list_remove(&q->node);
     dun_buf_deinit(&q->answer);
     dun_free(q);
 }
 
-/* Frees @q. */
-static void answer_question(struct question *q, struct dun_slice json)
+static void end_question(struct session *s, bool replied)
 {
-    struct session *s = q->session;
-    send_json(s, json);
+    struct question *q = DUN_CONTAINER(proto_http_call(s), struct question, http);
+    struct view *v = view_of(s->hub);
+    if (!replied) {
+        memcpy(v->silent, q->voter, sizeof v->silent);
+        v->silent_ms = s->hub->now_ms + SILENT_MS;
+    }
+    send_json(s, replied ? dun_buf_view(&q->answer) : own_view(s->hub, q->topic, q->after));
     session_resume(s);
-}
-
-static struct question *find_question(const struct view *v, uint64_t id)
-{
-    DUN_LIST_EACH (q, &v->questions, struct question, node)
-        if (q->id == id) return q;
-    return NULL;
 }
 
 /* After a lost part the question runs into its deadline. */
 static void on_part(struct hub *h, const char *from_peer, struct mp_reader *r)
 {
-    struct question *q = find_question(view_of(h), mp_read_uint(r));
+    struct session *s = request_find(h, BUS_VIEW_PART, mp_read_uint(r));
     uint64_t at = mp_read_uint(r);
     uint64_t len = mp_read_uint(r);
     struct dun_slice part = mp_read_bytes(r, PART_MAX);
-    if (!mp_at_end(r) || q == NULL || strcmp(q->voter, from_peer) != 0 || at != q->answer.len ||
-        len > ANSWER_MAX || at + part.len > len)
+    if (s == NULL || !mp_at_end(r)) return;
+    struct question *q = DUN_CONTAINER(proto_http_call(s), struct question, http);
+    if (strcmp(q->voter, from_peer) != 0 || at != q->answer.len || len > ANSWER_MAX ||
+        at + part.len > len)
         return;
     dun_buf_slice(&q->answer, part);
-    /* A reply that is still arriving is not late. The list stays in the order of the deadlines. */
-    q->asked_ms = h->now_ms;
-    dun_list_remove(&q->node);
-    dun_list_append(&view_of(h)->questions, &q->node);
+    request_extend(s, ANSWER_MS); /* a reply that is still arriving is not late */
     if (q->answer.len < len || len < strlen("{}")) return;
     struct json_obj o = {.b = &q->answer, .any = true};
     q->answer.len--; /* its closing brace */
     json_obj_str(&o, "via", h->options->name);
     json_obj_end(&o);
-    answer_question(q, dun_buf_view(&q->answer));
+    request_complete(s);
 }
 
 static void ask_voter(struct session *s, enum view_topic topic, uint64_t after)
@@ -185,17 +179,11 @@ static void ask_voter(struct session *s, enum view_topic topic, uint64_t after)
     struct view *v = view_of(h);
     struct question *q = dun_malloc(sizeof *q);
     struct dun_buf b = {0};
-    *q = (struct question){.http.destroy = destroy_question,
-                           .session = s,
-                           .topic = topic,
-                           .id = dun_prng_next(&h->prng),
-                           .after = after,
-                           .asked_ms = h->now_ms};
+    *q = (struct question){.http.destroy = destroy_question, .topic = topic, .after = after};
     memcpy(q->voter, v->voter, sizeof q->voter);
-    dun_list_append(&v->questions, &q->node);
     proto_http_wait(s, &q->http);
     bus_begin(&b, BUS_VIEW_ASK);
-    mp_write_uint(&b, q->id);
+    mp_write_uint(&b, request_begin(s, BUS_VIEW_PART, ANSWER_MS, end_question));
     mp_write_uint(&b, topic);
     mp_write_uint(&b, after);
     bus_cast(h, v->voter, &b);
@@ -217,16 +205,8 @@ void view_send(struct session *s, enum view_topic topic, uint64_t after)
 
 void view_tick(struct hub *h)
 {
-    struct view *v = view_of(h);
     take_sample(h);
-    v->asked = 0;
-    for (;;) {
-        struct question *q = DUN_ITEM(dun_list_first(&v->questions), struct question, node);
-        if (q == NULL || h->now_ms - q->asked_ms < ANSWER_MS) return;
-        memcpy(v->silent, q->voter, sizeof v->silent);
-        v->silent_ms = h->now_ms + SILENT_MS;
-        answer_question(q, own_view(h, q->topic, q->after));
-    }
+    view_of(h)->asked = 0;
 }
 
 void view_listen(struct hub *h)

@@ -10,7 +10,6 @@
 static void destroy(struct proto_http_call *http)
 {
     struct api_call *call = DUN_CONTAINER(http, struct api_call, http);
-    if (dun_list_linked(&call->forwarded.node)) dun_list_remove(&call->forwarded.node);
     dun_free(call->outcomes);
     api_halt_destroy(call->halt);
     dun_buf_deinit(&call->channel);

@@ -24,11 +24,6 @@ struct api_call {
     bool transport;       /* an error is also told by the HTTP status */
     const char *running;  /* the method that has not answered yet; NULL: none */
     uint64_t barrier_min; /* hub_log_next_sync() when it came: a batch needs one barrier a group */
-    struct {              /* while it waits for another peer; see api_drain.h */
-        struct dun_list_node node; /* in hub.forwarded */
-        struct session *session;
-        uint64_t id, sent_ms;
-    } forwarded;
     /* Of a broadcast, or of a batch's publishes that are under way together: */
     struct api_outcome *outcomes;
     uint32_t count, outstanding;

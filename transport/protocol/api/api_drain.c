@@ -6,6 +6,7 @@
 #include "base/name.h"
 #include "transport/codec/utf8.h"
 #include "transport/health/clients.h"
+#include "transport/hub/bus/request.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/status.h"
 
@@ -211,28 +212,21 @@ static void on_ask(struct hub *h, const char *from_peer, struct mp_reader *r)
 static void on_reply(struct hub *h, const char *from_peer, struct mp_reader *r)
 {
     char detail[DETAIL_MAX + 1];
-    uint64_t id = mp_read_uint(r);
+    struct session *s = request_find(h, BUS_DRAIN_REPLY, mp_read_uint(r));
     struct dun_slice refusal = mp_read_bytes(r, DETAIL_MAX);
     struct dun_slice response = mp_read_bytes(r, BODY_MAX);
     (void)from_peer;
-    if (!mp_at_end(r) || !utf8_valid(refusal) ||
+    if (s == NULL || !mp_at_end(r) || !utf8_valid(refusal) ||
         (refusal.len == 0 && json_check_type(response, JSON_OBJECT) != DUN_OK))
         return;
-    DUN_LIST_EACH (call, &h->forwarded, struct api_call, forwarded.node) {
-        if (call->forwarded.id != id) continue;
-        struct session *s = call->forwarded.session;
-        dun_list_remove(&call->forwarded.node);
-        if (refusal.len > 0) {
-            (void)snprintf(detail, sizeof detail, "%.*s", (int)refusal.len,
-                           (const char *)refusal.data);
-            api_call_error(s, CMD_ERR_BAD_REQUEST, detail);
-        } else {
-            dun_buf_slice(api_call_body(s), response);
-            api_call_answer(s, 200);
-        }
-        session_resume(s);
-        return;
+    if (refusal.len > 0) {
+        (void)snprintf(detail, sizeof detail, "%.*s", (int)refusal.len, (const char *)refusal.data);
+        api_call_error(s, CMD_ERR_BAD_REQUEST, detail);
+    } else {
+        dun_buf_slice(api_call_body(s), response);
+        api_call_answer(s, 200);
     }
+    request_complete(s);
 }
 
 void api_drain_listen(struct hub *h)
@@ -241,26 +235,19 @@ void api_drain_listen(struct hub *h)
     bus_listen(h, BUS_DRAIN_REPLY, on_reply);
 }
 
-void api_drain_tick(struct hub *h)
+static void end_forwarded(struct session *s, bool replied)
 {
-    while (!dun_list_empty(&h->forwarded)) {
-        struct api_call *call =
-            DUN_CONTAINER(dun_list_first(&h->forwarded), struct api_call, forwarded.node);
-        struct session *s = call->forwarded.session;
-        if (h->now_ms - call->forwarded.sent_ms < REPLY_MS) return;
-        dun_list_remove(&call->forwarded.node);
+    if (!replied)
         api_call_error(
             s, CMD_ERR_OUTCOME_UNKNOWN,
             "that peer has not responded, and may yet obey; repeat the call, or send it there");
-        session_resume(s);
-    }
+    session_resume(s);
 }
 
 /* Returns a refusal, or NULL if the call is answered or will be. */
 static const char *forward_call(struct session *s, const struct request *q, struct dun_slice body)
 {
     struct hub *h = s->hub;
-    struct api_call *call = api_call(s);
     struct hub_status st;
     struct dun_buf b = {0};
     h->ops.status(h->ops.ctx, &st);
@@ -270,12 +257,8 @@ static const char *forward_call(struct session *s, const struct request *q, stru
         return NULL;
     }
     if (m == NULL) return "unknown_peer: no running peer has this name; dunlin status lists them";
-    call->forwarded.id = dun_prng_next(&h->prng);
-    call->forwarded.session = s;
-    call->forwarded.sent_ms = h->now_ms;
-    dun_list_append(&h->forwarded, &call->forwarded.node);
     bus_begin(&b, BUS_DRAIN_ASK);
-    mp_write_uint(&b, call->forwarded.id);
+    mp_write_uint(&b, request_begin(s, BUS_DRAIN_REPLY, REPLY_MS, end_forwarded));
     mp_write_bool(&b, q->moves);
     mp_write_bytes(&b, body);
     bus_cast(h, q->peer, &b);

@@ -9,8 +9,7 @@
 dun_err api_drain(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_move_clients(struct session *s, struct dun_slice body, struct api_refusal *why);
 
-/* Each hub that serves the API needs both. The hub of worker 0 also takes other peers' calls. */
+/* Each hub that serves the API needs this. The hub of worker 0 also takes other peers' calls. */
 void api_drain_listen(struct hub *h);
-void api_drain_tick(struct hub *h); /* once a second */
 
 #endif

@@ -8,9 +8,7 @@
 struct api_halt *api_halt_create(const struct hub *h)
 {
     struct api_halt *halt = dun_calloc(1, sizeof *halt);
-    struct hub_status status;
-    h->ops.status(h->ops.ctx, &status);
-    halt->has_chains = format_is_allowed(FORMAT_CHAINS, status.node.change.level);
+    halt->has_chains = format_is_allowed(FORMAT_CHAINS, h->ops.format_level(h->ops.ctx));
     return halt;
 }
 

@@ -387,18 +387,17 @@ static void on_pruned(struct session *s, uint32_t tag, const struct node_reply *
 dun_err api_sessions_prune(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
     struct request q;
-    struct hub_status status;
     dun_err e = decode_request(s->hub, body, &prune_form, &q, why);
     if (e != DUN_OK) return e;
     if (q.user.data == NULL || q.offline_s == ANY_AGE)
         return refuse(why, CMD_ERR_BAD_REQUEST,
                       "user and offline_s are required; an empty user means anonymous clients");
-    s->hub->ops.status(s->hub->ops.ctx, &status);
-    if (status.node.change.level == FORMAT_LEVEL_NONE) {
+    uint32_t level = s->hub->ops.format_level(s->hub->ops.ctx);
+    if (level == FORMAT_LEVEL_NONE) {
         api_call_unready(s);
         return DUN_OK;
     }
-    if (!format_is_allowed(FORMAT_PRUNE, status.node.change.level))
+    if (!format_is_allowed(FORMAT_PRUNE, level))
         return refuse(why, CMD_ERR_NOT_AVAILABLE,
                       "a removal by age needs format level 3; run `dunlin cluster upgrade`");
     struct session_list list = {.user = q.user, .offline_s = q.offline_s, .from = q.from};

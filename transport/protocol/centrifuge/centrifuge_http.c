@@ -215,7 +215,7 @@ static void answer_confirmed(struct session *s, bool confirmed)
     session_resume(s);
 }
 
-/* Errors: DUN_E_UNREADY; DUN_E_MALFORMED; those of relay_send() and confirm_relayed(). */
+/* Errors: DUN_E_UNREADY; DUN_E_MALFORMED; those of relay_send(); DUN_E_MORE answer_confirmed() follows. */
 static dun_err hand_on(struct session *s, const struct cmd_codec *codec, struct dun_slice body,
                        bool confirms)
 {
@@ -239,7 +239,8 @@ static dun_err hand_on(struct session *s, const struct cmd_codec *codec, struct 
         if (len == rest.len) break;
         rest = dun_slice(rest.data + len, rest.len - len);
     } while (e == DUN_OK);
-    return e == DUN_OK && confirms ? confirm_relayed(s, post.node, key, answer_confirmed) : e;
+    if (e != DUN_OK || !confirms) return e;
+    return relay_confirm(s, post.node, key, answer_confirmed) ? DUN_E_MORE : DUN_OK;
 }
 
 /* Hands on the commands of a long post whenever POST_MAX bytes of it have arrived. */

@@ -1,6 +1,7 @@
 /* Claims of timeline.h, console.h and view.h in transport/protocol/admin. */
 #include "../../hub_fixture.h"
 
+#include "transport/hub/bus/request.h"
 #include "transport/protocol/admin/dashboard.h"
 
 static struct dashboard dashboard;
@@ -27,6 +28,7 @@ static void give_report(void *ctx, const char *name, struct dun_buf *out)
 static const char *tick(void)
 {
     f->hub.now_ms += 1000;
+    request_tick(&f->hub);
     view_tick(&f->hub);
     struct json_obj o = {.b = &data, .any = true};
     data.len = 0;
