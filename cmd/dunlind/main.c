@@ -110,14 +110,14 @@ static void add_mqtt_listeners(const struct app *a, const struct config *c, stru
     if (plain != NULL && c->insecure && stays_on_v4(c, "mqtt.listen")) plain = "0.0.0.0:1883";
     const struct loop_listener all[] = {
         {.key = "mqtt.listen", .addr = plain, .stream = &stream_tcp},
-        {.key = "mqtt.tls_listen", .addr = c->mqtt.tls_listen, .stream = &stream_tls_mqtt},
+        {.key = "mqtt.tls_listen", .addr = c->mqtt.tls_listen, .stream = &stream_tls},
         {.key = "mqtt.proxy_protocol",
          .addr = c->mqtt.proxied,
-         .stream = c->mqtt.tls_listen != NULL ? &stream_tls_mqtt : &stream_tcp,
+         .stream = c->mqtt.tls_listen != NULL ? &stream_tls : &stream_tcp,
          .proxied = true}};
     for (size_t i = 0; i < DUN_COUNT(all); i++) {
         struct loop_listener l = all[i];
-        l.carrier = a->tls;
+        l.carrier = a->tls != NULL ? tls_server_listener(a->tls, TLS_MQTT) : NULL;
         l.protocol = &protocol_mqtt;
         l.metrics = METRICS_NONE;
         if (l.addr != NULL) lc->listeners[lc->listener_count++] = l;
@@ -128,10 +128,11 @@ static void add_listeners(const struct app *a, const struct config *c, struct lo
 {
     /* In the order of the words of client.metrics. */
     static const enum metrics_access metrics[] = {METRICS_TRUSTED, METRICS_ALL, METRICS_NONE};
-    struct loop_listener client = {.stream = a->tls != NULL ? &stream_tls : &stream_tcp,
-                                   .carrier = a->tls,
-                                   .protocol = &protocol_http,
-                                   .metrics = metrics[c->client_metrics]};
+    struct loop_listener client = {
+        .stream = a->tls != NULL ? &stream_tls : &stream_tcp,
+        .carrier = a->tls != NULL ? tls_server_listener(a->tls, TLS_CLIENT) : NULL,
+        .protocol = &protocol_http,
+        .metrics = metrics[c->client_metrics]};
     for (uint32_t i = 0; i < c->client_listen.count; i++) {
         client.addr = c->client_listen.at[i];
         lc->listeners[lc->listener_count++] = client;
@@ -446,7 +447,7 @@ static int run(struct app *a)
     dun_err e = feed_create(&a->feed, &a->config, &a->log, why, sizeof why);
     if (e != DUN_OK) return fail(e, why);
     if (a->config.tls_certs.count > 0) {
-        a->tls = tls_server_create();
+        a->tls = tls_server_create(tls_profiles, TLS_PROFILES);
         e = tls_load(&a->config, a->tls, false, why, sizeof why);
         if (e != DUN_OK) goto fail_feed;
         choose_record_layer(a);

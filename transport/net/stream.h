@@ -47,9 +47,8 @@ struct stream_ops {
 };
 
 extern const struct stream_ops stream_tcp;
-extern const struct stream_ops stream_tls;      /* its carrier is a struct tls_server */
-extern const struct stream_ops stream_tls_mqtt; /* the same, with ALPN and authorities for MQTT */
-extern const struct stream_ops stream_ktls;     /* what an idle stream_tls may become */
+extern const struct stream_ops stream_tls;  /* its carrier is a struct tls_listener */
+extern const struct stream_ops stream_ktls; /* what an idle stream_tls may become */
 
 struct tls_keys;
 /* What a stream_tls becomes after its handshake, unless the kernel is to take it. Its reads need

@@ -24,9 +24,9 @@ static SSL *ssl_of(const struct stream *s)
     return s->state;
 }
 
-static bool is_mqtt(const struct stream *s)
+static struct tls_listener *listener_of(const struct stream *s)
 {
-    return s->ops == &stream_tls_mqtt;
+    return s->carrier;
 }
 
 /* ---- the handshake ---- */
@@ -57,7 +57,7 @@ static struct dun_ip client_ip(const struct stream *s)
 static dun_err fail(struct stream *s)
 {
     if (!s->begun) {
-        tls_server_failed(ssl_of(s), client_ip(s), is_mqtt(s));
+        tls_server_failed(ssl_of(s), client_ip(s));
         if (ERR_GET_REASON(ERR_peek_error()) == SSL_R_HTTP_REQUEST) answer_plain(s->fd);
     }
     return DUN_E_IO;
@@ -66,7 +66,7 @@ static dun_err fail(struct stream *s)
 /* DUN_OK: it is complete. */
 static dun_err begin(struct stream *s)
 {
-    if (s->state == NULL) s->state = tls_server_accept(s->carrier, s->fd, is_mqtt(s));
+    if (s->state == NULL) s->state = tls_server_accept(listener_of(s), s->fd);
     int e = SSL_do_handshake(ssl_of(s));
     if (e == 1) {
         s->begun = true;
@@ -91,8 +91,7 @@ static bool free_buffers(struct stream *s)
            SSL_free_buffers(ssl_of(s)) == 1; /* it fails if output waits */
 }
 
-/* A reload must be able to verify an API caller's certificate again. An MQTT client's certificate is
- * needed until its login. */
+/* A reload must be able to verify a certificate again, and a strict listener's is needed until the login. */
 static bool may_leave(const struct stream *s)
 {
     return !s->holds && !s->certified && tls_keys_known(ssl_of(s));
@@ -110,7 +109,7 @@ static void leave_openssl(struct stream *s)
 
 static bool tls_take_certificate(struct stream *s, struct dun_buf *name)
 {
-    if (!s->certified) return false;
+    if (!s->certified || !listener_of(s)->profile->is_strict) return false;
     tls_certificate_name(SSL_get0_peer_certificate(ssl_of(s)), name);
     s->certified = false;
     return true;
@@ -127,14 +126,16 @@ static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
         dun_err begun = begin(s);
         if (begun != DUN_OK) return begun;
     }
-    if (s->certified && !is_mqtt(s)) s->certified = tls_server_still_certified(ssl_of(s));
+    if (s->certified && !listener_of(s)->profile->is_strict)
+        s->certified = tls_server_still_certified(ssl_of(s));
     while (all < max && (e = SSL_read_ex(ssl_of(s), to + all, max - all, &n)) == 1)
         all += n;
     *len = all;
     int why = SSL_get_error(ssl_of(s), e);
     bool ended = e != 1 && why != SSL_ERROR_WANT_READ && why != SSL_ERROR_WANT_WRITE;
     s->holds = ended || (e == 1 && SSL_has_pending(ssl_of(s)) == 1);
-    if (!tls_server_uses_kernel(s->carrier) && may_leave(s) && free_buffers(s)) leave_openssl(s);
+    if (!tls_server_uses_kernel(listener_of(s)->server) && may_leave(s) && free_buffers(s))
+        leave_openssl(s);
     if (all > 0) return DUN_OK; /* the socket may stay silent, so the next call tells the end */
     switch (why) {
     case SSL_ERROR_WANT_READ:
@@ -184,7 +185,7 @@ static bool tls_congested(const struct stream *s)
 static void tls_rest(struct stream *s)
 {
     if (!free_buffers(s) || !may_leave(s)) return;
-    if (!tls_server_uses_kernel(s->carrier)) {
+    if (!tls_server_uses_kernel(listener_of(s)->server)) {
         leave_openssl(s);
         return;
     }
@@ -208,12 +209,5 @@ const struct stream_ops stream_tls = {.read = tls_read,
                                       .shut = tls_shut,
                                       .congested = tls_congested,
                                       .rest = tls_rest,
-                                      .close = tls_close};
-
-const struct stream_ops stream_tls_mqtt = {.read = tls_read,
-                                           .writev = tls_writev,
-                                           .shut = tls_shut,
-                                           .congested = tls_congested,
-                                           .rest = tls_rest,
-                                           .close = tls_close,
-                                           .take_certificate = tls_take_certificate};
+                                      .close = tls_close,
+                                      .take_certificate = tls_take_certificate};

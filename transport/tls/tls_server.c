@@ -24,15 +24,18 @@ struct pairs {
     atomic_uint refs;
     struct tls_server *server;
     uint32_t count;
-    SSL_CTX *at[TLS_PAIRS_MAX];
-    struct tls_chain *chains[TLS_PAIRS_MAX], *client_ca; /* client_ca may be NULL */
-    uint8_t authorities[SHA256_DIGEST_LENGTH];           /* a digest of client_ca; zeros: none */
-    /* MQTT has its own contexts only if it has authorities. Otherwise these are all NULL. */
-    SSL_CTX *mqtt_at[TLS_PAIRS_MAX];
-    struct tls_chain *mqtt_ca;
+    struct tls_chain *chains[TLS_PAIRS_MAX];
+    struct contexts {
+        /* A profile without authorities uses the contexts of the first one, and has NULL here. */
+        SSL_CTX *at[TLS_PAIRS_MAX];
+        struct tls_chain *ca;                      /* may be NULL */
+        uint8_t authorities[SHA256_DIGEST_LENGTH]; /* a digest of `ca`; zeros: none */
+    } of[TLS_PROFILES_MAX];
 };
 
 struct tls_server {
+    struct tls_listener listeners[TLS_PROFILES_MAX];
+    uint32_t listener_count;
     pthread_rwlock_t lock; /* of pairs and keys */
     struct pairs *pairs;
     uint8_t keys[TLS_TICKET_KEYS_MAX][TLS_TICKET_KEY_BYTES];
@@ -51,23 +54,25 @@ static struct tls_server *server_of(const SSL *ssl)
     return p->server;
 }
 
-static int mqtt_slot; /* of a connection's ex_data, which is not NULL on a listener for MQTT */
-static pthread_once_t mqtt_slot_once = PTHREAD_ONCE_INIT;
+static int listener_slot; /* of a connection's ex_data */
+static pthread_once_t listener_slot_once = PTHREAD_ONCE_INIT;
 
-static void create_mqtt_slot(void)
+static void create_listener_slot(void)
 {
-    mqtt_slot = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
-    DUN_ASSERT(mqtt_slot > 0);
+    listener_slot = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
+    DUN_ASSERT(listener_slot > 0);
 }
 
-static bool is_mqtt(const SSL *ssl)
+/* The connections of tls_trial_run() have none, and count as the first one's. */
+static const struct tls_listener *listener_of(const SSL *ssl)
 {
-    return SSL_get_ex_data(ssl, mqtt_slot) != NULL;
+    const struct tls_listener *l = SSL_get_ex_data(ssl, listener_slot);
+    return l != NULL ? l : server_of(ssl)->listeners;
 }
 
-static SSL_CTX *context_at(const struct pairs *p, uint32_t index, bool mqtt)
+static SSL_CTX *context_at(const struct pairs *p, uint32_t pair, const struct tls_listener *l)
 {
-    return mqtt && p->mqtt_at[index] != NULL ? p->mqtt_at[index] : p->at[index];
+    return p->of[p->of[l->index].ca != NULL ? l->index : 0].at[pair];
 }
 
 /* ---- tickets ---- */
@@ -190,13 +195,13 @@ void tls_server_set_keys(struct tls_server *t, const uint8_t keys[][TLS_TICKET_K
 static void pairs_unref(struct pairs *p)
 {
     if (p == NULL || atomic_fetch_sub(&p->refs, 1) != 1) return;
-    for (uint32_t i = 0; i < p->count; i++) {
-        SSL_CTX_free(p->at[i]);
-        SSL_CTX_free(p->mqtt_at[i]);
+    for (uint32_t i = 0; i < p->count; i++)
         tls_chain_destroy(p->chains[i]);
+    for (struct contexts *c = p->of; c < p->of + TLS_PROFILES_MAX; c++) {
+        for (uint32_t i = 0; i < p->count; i++)
+            SSL_CTX_free(c->at[i]);
+        tls_chain_destroy(c->ca);
     }
-    tls_chain_destroy(p->client_ca);
-    tls_chain_destroy(p->mqtt_ca);
     dun_free(p);
 }
 
@@ -207,9 +212,9 @@ static int on_name(SSL *ssl, int *alert, void *arg)
     const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     (void)alert;
     for (uint32_t i = 0; name != NULL && p->count > 1 && i < p->count; i++) {
-        X509 *cert = SSL_CTX_get0_certificate(p->at[i]);
+        X509 *cert = SSL_CTX_get0_certificate(p->of->at[i]);
         if (X509_check_host(cert, name, 0, 0, NULL) != 1) continue;
-        SSL_set_SSL_CTX(ssl, context_at(p, i, is_mqtt(ssl)));
+        SSL_set_SSL_CTX(ssl, context_at(p, i, listener_of(ssl)));
         break;
     }
     return SSL_TLSEXT_ERR_OK;
@@ -219,7 +224,7 @@ static int on_name(SSL *ssl, int *alert, void *arg)
 static int on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_len,
                         const unsigned char *in, unsigned int in_len, void *arg)
 {
-    const char *ours = is_mqtt(ssl) ? "\x04mqtt" : "\x08http/1.1\x08http/1.0";
+    const char *ours = listener_of(ssl)->profile->alpn;
     unsigned char *chosen;
     (void)arg;
     int e = SSL_select_next_proto(&chosen, out_len, (const unsigned char *)ours,
@@ -311,7 +316,6 @@ static dun_err use_files(SSL_CTX *ctx, const struct tls_pair *pair, char *why, s
     return DUN_OK;
 }
 
-/* Only the API needs a certificate, so a wrong one does not end the handshake. */
 static int go_on_anyway(int valid, X509_STORE_CTX *store)
 {
     (void)valid;
@@ -319,7 +323,7 @@ static int go_on_anyway(int valid, X509_STORE_CTX *store)
     return 1;
 }
 
-/* An MQTT client with a wrong certificate must not go on as an anonymous one. */
+/* A client with a wrong certificate must not go on as an anonymous one. */
 static int note_refusal(int valid, X509_STORE_CTX *store)
 {
     if (valid) return 1;
@@ -335,7 +339,7 @@ static int note_refusal(int valid, X509_STORE_CTX *store)
 
 /* A ticket remembers that its client was certified. So it is bound to the authorities of that time,
  * and to the kind of listener. OpenSSL answers any other ticket with a full handshake. */
-static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, bool mqtt)
+static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, uint32_t profile)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
     uint8_t sum[SHA256_DIGEST_LENGTH] = {0}, one[SHA256_DIGEST_LENGTH] = {0};
@@ -346,24 +350,25 @@ static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, bool mqtt)
             sum[k] ^= one[k];
     }
     sk_X509_pop_free(all, X509_free);
-    if (!mqtt) memcpy(p->authorities, sum, sizeof sum);
+    memcpy(p->of[profile].authorities, sum, sizeof sum);
     /* The lengths differ, so the listeners share no ticket even if they have the same authorities. */
-    return ok && SSL_CTX_set_session_id_context(ctx, sum, mqtt ? sizeof sum - 1 : sizeof sum) == 1;
+    return ok && SSL_CTX_set_session_id_context(ctx, sum, (unsigned)sizeof sum - profile) == 1;
 }
 
-static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file, bool mqtt, char *why,
-                             size_t why_size)
+static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file,
+                             const struct tls_listener *l, char *why, size_t why_size)
 {
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
     SSL_CTX_set_client_CA_list(ctx, names);
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, mqtt ? note_refusal : go_on_anyway);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, l->profile->is_strict ? note_refusal : go_on_anyway);
     /* What the file names is trusted, also if it is not a root; its own issuer is not. */
     X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
-    if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p, mqtt))
+    if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p, l->index))
         return DUN_OK;
-    describe(why, why_size, file,
-             mqtt ? "of mqtt.client_ca has no certificate in PEM that can be read"
-                  : "of api.client_ca has no certificate in PEM that can be read");
+    char what[TLS_WHY_MAX];
+    snprintf(what, sizeof what, "of %s has no certificate in PEM that can be read",
+             l->profile->ca_key);
+    describe(why, why_size, file, what);
     return DUN_E_CONFIG;
 }
 
@@ -449,39 +454,40 @@ static struct tls_chain *chain_of(SSL_CTX *ctx, const char *path)
     return tls_chain_of_server(path, SSL_CTX_get0_certificate(ctx), others);
 }
 
-/* Copies the certificate and the key of p->at[@index], because their files may have changed since. */
-static dun_err add_mqtt_context(struct pairs *p, uint32_t index, const char *ca, char *why,
-                                size_t why_size)
+/* Copies the certificate and the key from the first profile, because their files may have changed since. */
+static dun_err add_context(struct pairs *p, uint32_t pair, const struct tls_listener *l,
+                           const char *ca, char *why, size_t why_size)
 {
-    SSL_CTX *from = p->at[index], *ctx = context(p);
+    SSL_CTX *from = p->of->at[pair], *ctx = context(p);
     STACK_OF(X509) *issuers = NULL;
-    p->mqtt_at[index] = ctx;
+    p->of[l->index].at[pair] = ctx;
     SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_get0_chain_certs(from, &issuers);
     int ok = SSL_CTX_use_cert_and_key(ctx, SSL_CTX_get0_certificate(from),
                                       SSL_CTX_get0_privatekey(from), issuers, 1);
-    if (ok == 1) return use_client_ca(ctx, p, ca, true, why, why_size);
-    describe(why, why_size, "client.tls.cert", "cannot be used for MQTT");
+    if (ok == 1) return use_client_ca(ctx, p, ca, l, why, why_size);
+    describe(why, why_size, "client.tls.cert", "cannot be used for all listeners");
     return DUN_E_CONFIG;
 }
 
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        struct tls_authorities ca, bool waits, char *why, size_t why_size)
+                        const char *const ca[], bool waits, char *why, size_t why_size)
 {
     DUN_ASSERT(count >= 1 && count <= TLS_PAIRS_MAX);
     struct pairs *p = dun_calloc(1, sizeof *p);
     atomic_init(&p->refs, 1);
     p->server = t;
     for (uint32_t i = 0; i < count; i++) {
-        p->at[p->count++] = context(p);
+        SSL_CTX *ctx = p->of->at[p->count++] = context(p);
         /* Without authorities, each handshake would search an empty store for issuers. */
-        if (ca.api == NULL) SSL_CTX_set_mode(p->at[i], SSL_MODE_NO_AUTO_CHAIN);
-        dun_err e = use_files(p->at[i], &pairs[i], why, why_size);
-        if (e == DUN_OK && ca.api != NULL)
-            e = use_client_ca(p->at[i], p, ca.api, false, why, why_size);
-        if (e == DUN_OK && ca.mqtt != NULL) e = add_mqtt_context(p, i, ca.mqtt, why, why_size);
+        if (ca[0] == NULL) SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+        dun_err e = use_files(ctx, &pairs[i], why, why_size);
+        if (e == DUN_OK && ca[0] != NULL)
+            e = use_client_ca(ctx, p, ca[0], t->listeners, why, why_size);
+        for (uint32_t k = 1; k < t->listener_count && e == DUN_OK; k++)
+            if (ca[k] != NULL) e = add_context(p, i, &t->listeners[k], ca[k], why, why_size);
         if (e == DUN_OK) {
-            p->chains[i] = chain_of(p->at[i], pairs[i].cert);
+            p->chains[i] = chain_of(ctx, pairs[i].cert);
             e = check_dates(t, p->chains[i], waits, why, why_size);
         }
         if (e != DUN_OK) {
@@ -489,8 +495,8 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
             return e;
         }
     }
-    if (ca.api != NULL) p->client_ca = tls_chain_of_authorities(ca.api);
-    if (ca.mqtt != NULL) p->mqtt_ca = tls_chain_of_authorities(ca.mqtt);
+    for (uint32_t k = 0; k < t->listener_count; k++)
+        if (ca[k] != NULL) p->of[k].ca = tls_chain_of_authorities(ca[k]);
     pthread_rwlock_wrlock(&t->lock);
     struct pairs *old = t->pairs;
     t->pairs = p;
@@ -510,22 +516,19 @@ struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, stru
 
 /* ---- connections ---- */
 
-SSL *tls_server_accept(struct tls_server *t, int fd, bool mqtt)
+SSL *tls_server_accept(struct tls_listener *l, int fd)
 {
+    struct tls_server *t = l->server;
     pthread_rwlock_rdlock(&t->lock);
     struct pairs *p = t->pairs;
     atomic_fetch_add(&p->refs, 1);
     pthread_rwlock_unlock(&t->lock);
-    SSL *ssl = SSL_new(context_at(p, 0, mqtt));
+    SSL *ssl = SSL_new(context_at(p, 0, l));
     DUN_ASSERT(ssl != NULL);
-    int ok = SSL_set_fd(ssl, fd);
-    DUN_ASSERT(ok == 1);
-    if (mqtt) {
-        ok = SSL_set_ex_data(ssl, mqtt_slot, &mqtt_slot);
-        DUN_ASSERT(ok == 1);
-        /* The authorities of the API mean nothing here. */
-        if (p->mqtt_at[0] == NULL) SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
-    }
+    bool ok = SSL_set_fd(ssl, fd) == 1 && SSL_set_ex_data(ssl, listener_slot, l) == 1;
+    DUN_ASSERT(ok);
+    /* The authorities of a shared context mean nothing here. */
+    if (p->of[l->index].ca == NULL) SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
     SSL_set_app_data(ssl, p);
     SSL_set_accept_state(ssl);
     tls_keys_follow(ssl, t->policy);
@@ -537,7 +540,7 @@ const char *tls_server_try_hand_over(struct tls_server *t)
     /* A ticket takes a record number, so the trial needs one before the cluster has given its keys. */
     uint32_t key_count = t->key_count;
     if (key_count == 0 && RAND_bytes(t->keys[0], sizeof t->keys[0]) == 1) t->key_count = 1;
-    const char *why = tls_trial_run(t->pairs->at[0], t->pairs);
+    const char *why = tls_trial_run(t->pairs->of->at[0], t->pairs);
     t->key_count = key_count;
     t->policy.stays = why != NULL;
     return why;
@@ -583,19 +586,20 @@ bool tls_server_certified(const SSL *ssl)
 {
     const X509 *cert = SSL_get0_peer_certificate(ssl);
     const struct pairs *p = SSL_get_app_data(ssl);
-    if (cert == NULL || SSL_get_verify_result(ssl) != X509_V_OK) return false;
-    /* Without contexts of its own, a listener for MQTT also resumes the tickets of API callers. */
-    if (is_mqtt(ssl)) return p->mqtt_at[0] != NULL;
+    const struct tls_listener *l = listener_of(ssl);
+    /* A listener without authorities also resumes the tickets of the one whose contexts it shares. */
+    if (cert == NULL || SSL_get_verify_result(ssl) != X509_V_OK || p->of[l->index].ca == NULL)
+        return false;
     /* It may have expired since the ticket was made. */
-    return X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
+    return l->profile->is_strict || X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
 }
 
-static bool is_signed_for(const SSL *ssl, const struct pairs *p)
+static bool is_signed_for(const SSL *ssl, const struct contexts *c)
 {
     X509_STORE_CTX *check = X509_STORE_CTX_new();
     bool ok =
-        check != NULL &&
-        X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(p->at[0]), SSL_get0_peer_certificate(ssl),
+        check != NULL && c->ca != NULL &&
+        X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(c->at[0]), SSL_get0_peer_certificate(ssl),
                             SSL_get_peer_cert_chain(ssl)) == 1 &&
         X509_STORE_CTX_set_default(check, "ssl_client") == 1 && X509_verify_cert(check) == 1;
     X509_STORE_CTX_free(check);
@@ -613,8 +617,9 @@ bool tls_server_still_certified(SSL *ssl)
     pthread_rwlock_unlock(&t->lock);
     if (now == old) return true;
     /* A resumed session has no chain to verify, so do that only if the authorities differ. */
-    bool ok = memcmp(now->authorities, old->authorities, sizeof now->authorities) == 0 ||
-              is_signed_for(ssl, now);
+    uint32_t k = listener_of(ssl)->index;
+    bool ok = memcmp(now->of[k].authorities, old->of[k].authorities, SHA256_DIGEST_LENGTH) == 0 ||
+              is_signed_for(ssl, &now->of[k]);
     SSL_set_app_data(ssl, now); /* only the handshake needed the old files */
     pairs_unref(old);
     return ok;
@@ -627,13 +632,14 @@ void tls_server_accepted(const SSL *ssl)
     if (SSL_session_reused(ssl)) atomic_fetch_add_explicit(&t->resumed, 1, memory_order_relaxed);
 }
 
-void tls_server_failed(const SSL *ssl, struct dun_ip from, bool is_mqtt)
+void tls_server_failed(const SSL *ssl, struct dun_ip from)
 {
     struct tls_server *t = server_of(ssl);
     const char *reason = ERR_reason_error_string(ERR_peek_error());
     atomic_fetch_add_explicit(&t->failed, 1, memory_order_relaxed);
     pthread_mutex_lock(&t->why_lock);
-    t->last_failure = (struct tls_failure){.from = from, .is_mqtt = is_mqtt};
+    t->last_failure =
+        (struct tls_failure){.from = from, .listener = listener_of(ssl)->profile->name};
     snprintf(t->last_failure.why, TLS_WHY_MAX, "%s",
              reason == NULL ? "the client went away" : reason);
     pthread_mutex_unlock(&t->why_lock);
@@ -656,8 +662,8 @@ static void judge_files(const struct pairs *p, struct tls_stats *out)
     out->expires_s = end_s > 0 ? (uint64_t)end_s : 1; /* 0 would mean that there is no TLS */
     out->worst = worst_chain(p, at);
     out->worst_key = "client.tls.cert";
-    judge_authorities(p->client_ca, "api.client_ca", at, out);
-    judge_authorities(p->mqtt_ca, "mqtt.client_ca", at, out);
+    for (uint32_t k = 0; k < p->server->listener_count; k++)
+        judge_authorities(p->of[k].ca, p->server->listeners[k].profile->ca_key, at, out);
 }
 
 void tls_server_stats(struct tls_server *t, struct tls_stats *out)
@@ -675,10 +681,18 @@ void tls_server_stats(struct tls_server *t, struct tls_stats *out)
     pthread_mutex_unlock(&t->why_lock);
 }
 
-struct tls_server *tls_server_create(void)
+struct tls_listener *tls_server_listener(struct tls_server *t, uint32_t index)
 {
-    pthread_once(&mqtt_slot_once, create_mqtt_slot);
+    return &t->listeners[index];
+}
+
+struct tls_server *tls_server_create(const struct tls_profile *profiles, uint32_t count)
+{
+    DUN_ASSERT(count <= TLS_PROFILES_MAX);
+    pthread_once(&listener_slot_once, create_listener_slot);
     struct tls_server *t = dun_calloc(1, sizeof *t);
+    for (uint32_t k = 0; k < count; k++)
+        t->listeners[t->listener_count++] = (struct tls_listener){t, &profiles[k], k};
     pthread_rwlock_init(&t->lock, NULL);
     pthread_mutex_init(&t->why_lock, NULL);
     return t;

@@ -19,6 +19,7 @@
 
 enum {
     TLS_PAIRS_MAX = 16,
+    TLS_PROFILES_MAX = 2,
     TLS_KEY_NAME = 16,
     TLS_KEY_SECRET = 32,
     TLS_TICKET_KEY_BYTES = TLS_KEY_NAME + 2 * TLS_KEY_SECRET,
@@ -34,23 +35,35 @@ struct tls_pair {
     const char *key_pem; /* the key itself, or NULL; with it, @key only names it in errors */
 };
 
-/* Files of authorities, whose certificates clients may show. Each may be NULL. */
-struct tls_authorities {
-    const char *api;  /* on the client port, where a wrong certificate counts as none */
-    const char *mqtt; /* on the listeners for MQTT, where a wrong one fails the handshake */
+/* What differs between the kinds of listener. */
+struct tls_profile {
+    const char *name;   /* for the log */
+    const char *alpn;   /* its protocols, each after its length */
+    const char *ca_key; /* the key of the configuration that names its authorities */
+    /* A wrong certificate fails the handshake, and a right one is not judged again. Otherwise a wrong
+     * one counts as none, and a reload may withdraw the trust. */
+    bool is_strict;
 };
 
 struct tls_server;
 
-struct tls_server *tls_server_create(void);
+struct tls_listener {
+    struct tls_server *server;
+    const struct tls_profile *profile;
+    uint32_t index; /* of the profile */
+};
+
+/* Borrows the @count @profiles. Their order must stay, because tickets are bound to it. */
+struct tls_server *tls_server_create(const struct tls_profile *profiles, uint32_t count);
+struct tls_listener *tls_server_listener(struct tls_server *t, uint32_t index);
 void tls_server_destroy(struct tls_server *t); /* NULL is fine; no connection is left */
 
 /* Clients get the first pair whose certificate has the name that they ask for, else the first of
- * all.
+ * all. @ca has, for each profile, the file of the authorities whose certificates clients may show, or NULL.
  * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired chain would replace valid
  * ones, or with @waits if a chain is not valid yet; @why names the file and what is wrong. */
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        struct tls_authorities ca, bool waits, char *why,
+                        const char *const ca[], bool waits, char *why,
                         size_t why_size) DUN_MUST_USE;
 
 /* Judges the chain of the pair with this @index, as it was loaded last. */
@@ -75,18 +88,17 @@ bool tls_server_uses_kernel(const struct tls_server *t);
  * @ssl. *@records: how many the key has sealed so far. Errors: as tls_kernel_hand_over(). */
 dun_err tls_server_hand_over(SSL *ssl, uint64_t *records) DUN_MUST_USE;
 
-/* A connection on @fd, which stays the caller's. It has not begun. With @mqtt, ALPN agrees on MQTT
- * and not on HTTP, and the authorities are those for MQTT. */
-SSL *tls_server_accept(struct tls_server *t, int fd, bool mqtt);
+/* A connection on @fd, which stays the caller's. It has not begun. */
+SSL *tls_server_accept(struct tls_listener *l, int fd);
 void tls_server_end(SSL *ssl);
 /* Has the client shown a valid certificate of its listener's authorities? After the handshake. */
 bool tls_server_certified(const SSL *ssl);
-/* For an API caller that was certified: is it still, with the authorities that were loaded last? */
+/* For a client that was certified: is it still, with the authorities that were loaded last? */
 bool tls_server_still_certified(SSL *ssl);
 /* The handshake of @ssl is complete, or has failed, for the reason in OpenSSL's queue of errors.
  * For the figures. */
 void tls_server_accepted(const SSL *ssl);
-void tls_server_failed(const SSL *ssl, struct dun_ip from, bool is_mqtt);
+void tls_server_failed(const SSL *ssl, struct dun_ip from);
 
 struct tls_stats {
     uint64_t handshakes, resumed, failed; /* resumed ones are handshakes too */
@@ -95,12 +107,12 @@ struct tls_stats {
     struct tls_failure {
         char why[TLS_WHY_MAX]; /* "": there was none */
         struct dun_ip from;
-        bool is_mqtt;
+        const char *listener; /* the name of its profile */
     } last_failure;
     struct tls_judgement worst; /* of the chains and the authorities */
     const char *worst_key;      /* the key of the configuration that names its file */
     struct tls_refusals {
-        /* These are MQTT clients whose certificates did not verify. `failed` includes them. */
+        /* A strict listener has refused these certificates. `failed` includes them. */
         uint64_t count;
         char subject[TLS_SUBJECT_MAX]; /* of the last one */
         const char *why;               /* a static text */

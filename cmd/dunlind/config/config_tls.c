@@ -8,6 +8,11 @@ enum { SOON_DAYS = 14, WARNINGS_MAX = 3 /* for one file, which may be a bundle o
 
 _Static_assert((int)TLS_PAIRS_MAX <= (int)CONFIG_LIST_MAX, "each has a place in the lists");
 
+/* On the client port only the API needs a certificate, so a wrong one does not end the handshake. */
+const struct tls_profile tls_profiles[TLS_PROFILES] = {
+    [TLS_CLIENT] = {"client", "\x08http/1.1\x08http/1.0", "api.client_ca", .is_strict = false},
+    [TLS_MQTT] = {"mqtt", "\x04mqtt", "mqtt.client_ca", .is_strict = true}};
+
 static uint32_t key_count(const struct config *c)
 {
     return c->tls_key_pem != NULL ? 1 : c->tls_keys.count;
@@ -22,7 +27,7 @@ dun_err tls_load(const struct config *c, struct tls_server *t, bool waits, char 
         pairs[i] = (struct tls_pair){
             c->tls_certs.at[i], c->tls_key_pem != NULL ? "client.tls.key_pem" : c->tls_keys.at[i],
             c->tls_key_pem};
-    const struct tls_authorities ca = {.api = c->api_client_ca, .mqtt = c->mqtt.client_ca};
+    const char *const ca[TLS_PROFILES] = {c->api_client_ca, c->mqtt.client_ca};
     return tls_server_load(t, pairs, c->tls_certs.count, ca, waits, why, why_size);
 }
 
@@ -87,7 +92,7 @@ void tls_check(struct config *c)
         config_fault(c, config_source_of(c, "api.client_ca"),
                      "api.client_ca: clients can show a certificate only with TLS; set client.tls");
     if (c->tls_certs.count == 0) return;
-    struct tls_server *t = tls_server_create();
+    struct tls_server *t = tls_server_create(tls_profiles, TLS_PROFILES);
     if (tls_load(c, t, false, why, sizeof why) == DUN_OK)
         check_chains(c, t);
     else if (strstr(why, " of mqtt.client_ca ") != NULL)

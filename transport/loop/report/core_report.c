@@ -181,7 +181,7 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
         "tls_refused name=%s count=%llu last=\"%s\" from=%s port=%s remedy=\"if clients complain: "
         "they must use TLS, in version 1.2 or later, and trust who signed client.tls.cert\"",
         r->nc->name, (unsigned long long)(t.failed - r->tls_failed), t.last_failure.why,
-        dun_ip_print(&t.last_failure.from, ip), t.last_failure.is_mqtt ? "mqtt" : "client");
+        dun_ip_print(&t.last_failure.from, ip), t.last_failure.listener);
     r->tls_failed = t.failed;
 }
 

@@ -50,10 +50,11 @@ static int load_certificate(void **state)
     (void)fclose(file);
     X509_free(cert);
     EVP_PKEY_free(key);
-    server = tls_server_create();
+    static const struct tls_profile profile = {.name = "client", .alpn = "\x08http/1.1"};
+    server = tls_server_create(&profile, 1);
     tls_server_set_keys(server, (const uint8_t[][TLS_TICKET_KEY_BYTES]){{1}}, 1);
     dun_err e = tls_server_load(server, &(struct tls_pair){path, path, NULL}, 1,
-                                (struct tls_authorities){0}, false, why, sizeof why);
+                                (const char *[]){NULL}, false, why, sizeof why);
     unlink(path);
     randombytes_buf_deterministic(text, sizeof text, (uint8_t[randombytes_SEEDBYTES]){0});
     return e;
@@ -123,10 +124,11 @@ static struct pair create_pair(const char *suite)
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
     SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
     assert_int_equal(SSL_CTX_set_ciphersuites(ctx, suite), 1);
-    struct pair p = {.stream = {.ops = &stream_tls, .carrier = server, .fd = fds[0]},
-                     .client = SSL_new(ctx),
-                     .sent = BIO_new(BIO_s_mem()),
-                     .fd = fds[1]};
+    struct pair p = {
+        .stream = {.ops = &stream_tls, .carrier = tls_server_listener(server, 0), .fd = fds[0]},
+        .client = SSL_new(ctx),
+        .sent = BIO_new(BIO_s_mem()),
+        .fd = fds[1]};
     SSL_CTX_free(ctx);
     SSL_set_bio(p.client, BIO_new_socket(p.fd, BIO_NOCLOSE), p.sent);
     return p;
