@@ -91,6 +91,7 @@ static void on_status(void *ctx, const struct client_http_result *r)
         a->answered = true;
         (void)snprintf(a->admin_url, sizeof a->admin_url, "%s", r->url);
         json_strip_newlines(&a->status, r->body);
+        facts_init(&a->facts, dun_buf_view(&a->status));
     }
 }
 
@@ -162,22 +163,13 @@ struct ask *ask_local(void)
 /* The client port in the server's report of itself; 0 if there is none. */
 static uint16_t client_port_of(const struct ask *a)
 {
-    struct dun_slice status = dun_buf_view(&a->status);
-    struct json_member self, voter, m;
-    if (!a->answered || !json_find(status, "name", &self)) return 0;
-    struct json_iter it = field_items(status, "voters");
-    while (json_next_item(&it, &voter)) {
-        char text[DUN_HOST_PORT_MAX + 1];
-        struct dun_addr addr;
-        if (voter.type != JSON_OBJECT || !json_find(voter.value, "name", &m) ||
-            !dun_slice_eq(m.value, self.value) || !json_find(voter.value, "client", &m) ||
-            m.type != JSON_STRING)
-            continue;
-        (void)snprintf(text, sizeof text, "%.*s", (int)m.value.len - 2,
-                       (const char *)m.value.data + 1);
-        if (dun_addr_parse(text, DUN_ADDR_CONNECT, &addr, NULL) == DUN_OK) return addr.port;
-    }
-    return 0;
+    const struct peer_facts *self = a->facts.self;
+    char text[DUN_HOST_PORT_MAX + 1];
+    struct dun_addr addr;
+    if (self == NULL || !self->is_voter) return 0;
+    struct dun_slice client = field_string(self->json, "client");
+    (void)snprintf(text, sizeof text, "%.*s", TEXT(client));
+    return dun_addr_parse(text, DUN_ADDR_CONNECT, &addr, NULL) == DUN_OK ? addr.port : 0;
 }
 
 static void on_healthz(void *ctx, const struct client_http_result *r)
@@ -231,6 +223,7 @@ void ask_usage(struct ask *a, const char *api_key)
 void ask_free(struct ask *asks, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
+        facts_deinit(&asks[i].facts);
         dun_buf_deinit(&asks[i].status);
         dun_buf_deinit(&asks[i].readyz);
         dun_buf_deinit(&asks[i].info);

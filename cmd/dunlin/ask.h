@@ -2,8 +2,8 @@
 #ifndef DUN_CMD_DUNLIN_ASK_H
 #define DUN_CMD_DUNLIN_ASK_H
 
-#include "base/buf.h"
 #include "transport/client/client_http.h"
+#include "transport/health/facts.h"
 
 /* The buffers hold JSON objects on one line, and are empty without such a response. */
 struct ask {
@@ -12,6 +12,7 @@ struct ask {
     bool answered;                      /* /status did */
     bool too_old;                       /* /status has no verdict, so it counts as unanswered */
     struct dun_buf status;              /* has a list of voters, and a verdict */
+    struct facts facts;                 /* that status, taken apart */
     struct dun_buf readyz, info, usage;
     int readyz_code, info_code;   /* HTTP status; 0: no response */
     char why[2 * CLIENT_WHY_MAX]; /* /status has not answered */

@@ -78,23 +78,16 @@ static void ask_servers(const struct client_servers *servers, struct question q,
     ask_free(asks, count);
 }
 
-static void print_member(struct dun_slice object, const char *key, const char *after)
-{
-    struct json_member m;
-    if (json_find(object, key, &m) && m.type == JSON_STRING)
-        printf("%.*s%s", (int)m.value.len - 2, (const char *)m.value.data + 1, after);
-}
-
 static int print_verdict(struct dun_slice verdict, bool json)
 {
     bool yes = field_is_true(verdict, "can_stop");
-    if (json) {
-        printf("%.*s\n", (int)verdict.len, (const char *)verdict.data);
-    } else {
-        print_member(verdict, "name", yes ? " may stop: " : " must not stop: ");
-        print_member(verdict, "reason", " (");
-        print_member(verdict, "code", ")\n");
-    }
+    struct dun_slice name = field_string(verdict, "name"), code = field_string(verdict, "code");
+    struct dun_slice reason = field_string(verdict, "reason");
+    if (json)
+        printf("%.*s\n", TEXT(verdict));
+    else
+        printf("%.*s %s stop: %.*s (%.*s)\n", TEXT(name), yes ? "may" : "must not", TEXT(reason),
+               TEXT(code));
     return yes ? EXIT_FINE : EXIT_REFUSED;
 }
 

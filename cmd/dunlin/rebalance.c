@@ -64,12 +64,10 @@ static bool take_voter_status(struct rebalance *r, const struct client_servers *
         if (found) r->status.len = 0;
         if (found) dun_buf_slice(&r->status, status);
         if (found || admins == NULL || admins->len > 0) continue;
-        struct json_iter it = field_items(status, "voters");
-        for (struct json_member m; json_next_item(&it, &m);) {
-            struct dun_slice addr = field_string(field(m.value, "report"), "admin");
+        for (uint32_t i = 0; i < a->facts.voter_count; i++) {
+            struct dun_slice addr = field_string(a->facts.peers[i].report.json, "admin");
             if (addr.len > 0)
-                dun_buf_printf(admins, "%shttp://%.*s", admins->len > 0 ? "," : "", (int)addr.len,
-                               (const char *)addr.data);
+                dun_buf_printf(admins, "%shttp://%.*s", admins->len > 0 ? "," : "", TEXT(addr));
         }
         if (a->answered) (void)set_failure(r, EXIT_UNAVAILABLE, "name a voter in --server");
     }

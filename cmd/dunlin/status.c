@@ -10,8 +10,6 @@
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/table.h"
 #include "cmd/dunlin/usage.h"
-#include "transport/codec/json.h"
-#include "transport/codec/json_obj.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,31 +20,6 @@ enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200 };
 enum {
     STATE_SHOWN_PERCENT = 50
 }; /* from this share of store.state_memory on, its users are named */
-
-/* The voters, and after them the other peers. */
-struct peers {
-    struct json_iter it;
-    struct dun_slice later;
-};
-
-static bool next_peer(struct peers *p, struct dun_slice *peer)
-{
-    struct json_member m;
-    while (!json_next_item(&p->it, &m)) {
-        if (p->later.len == 0 || json_array(p->later, &p->it) != DUN_OK) return false;
-        p->later.len = 0;
-    }
-    *peer = m.value;
-    return m.type == JSON_OBJECT;
-}
-
-static struct peers peers_of(const struct ask *a)
-{
-    struct peers p = {.later = field(dun_buf_view(&a->status), "others")};
-    dun_err e = json_array(field(dun_buf_view(&a->status), "voters"), &p.it);
-    DUN_ASSERT(e == DUN_OK); /* ask.c takes no answer without them */
-    return p;
-}
 
 static bool is_reachable(const struct ask *a)
 {
@@ -97,13 +70,12 @@ static struct dun_slice version_of(struct dun_slice report)
     return v.len > n && memcmp(v.data, name, n) == 0 ? dun_slice(v.data + n, v.len - n) : v;
 }
 
-static const char *state_of(struct dun_slice voter)
+static const char *state_of(const struct peer_facts *p)
 {
-    struct dun_slice report = field(voter, "report");
-    if (field(voter, "missing").len > 0) return "MISSING";
-    if (report.len == 0 && field(voter, "ready").len == 0) return "SILENT";
-    if (report.len == 0) report = voter; /* an edge knows of other edges only by gossip */
-    const char *state = report_state(report);
+    if (field(p->json, "missing").len > 0) return "MISSING";
+    if (p->report.json.len == 0 && !p->ready.is_present) return "SILENT";
+    /* An edge knows of other edges only by gossip. */
+    const char *state = report_state(p->report.json.len > 0 ? p->report.json : p->json);
     return state != NULL ? state : "NOT READY";
 }
 
@@ -129,19 +101,15 @@ static void print_edge_cells(struct dun_slice edge, int name_width)
 
 static void print_table(const struct ask *a)
 {
-    struct peers it = peers_of(a);
-    struct dun_slice voter;
     int width = 4, addr_width = 7, role_width = 5;
     int zone_width = 0, voter_width = 0; /* 0: no such column */
-    while (next_peer(&it, &voter)) {
-        int name_len = (int)field_text(voter, "name").len;
-        int addr_len = (int)field_text(field(voter, "report"), "client").len;
-        if (name_len > width) width = name_len;
+    for (const struct peer_facts *p = a->facts.peers; p < a->facts.peers + a->facts.count; p++) {
+        int addr_len = (int)field_text(p->report.json, "client").len;
+        if ((int)p->name.len > width) width = (int)p->name.len;
         if (addr_len > addr_width) addr_width = addr_len;
-        if ((int)role_of(voter).len > role_width) role_width = (int)role_of(voter).len;
-        if ((int)field_text(voter, "zone").len > zone_width)
-            zone_width = (int)field_text(voter, "zone").len;
-        if (dun_slice_is(role_of(voter), "edge")) voter_width = 5;
+        if ((int)p->role.len > role_width) role_width = (int)p->role.len;
+        if ((int)p->zone.len > zone_width) zone_width = (int)p->zone.len;
+        if (p->is_edge) voter_width = 5;
     }
     if (zone_width > 0 && zone_width < 4) zone_width = 4;
     if (voter_width > 0 && width > voter_width) voter_width = width;
@@ -153,12 +121,11 @@ static void print_table(const struct ask *a)
     if (zone_width > 0) printf("%-*s", voter_width > 0 ? zone_width + 2 : 0, "ZONE");
     if (voter_width > 0) printf("%-*s  BEHIND   HITS", voter_width, "VOTER");
     putchar('\n');
-    it = peers_of(a);
-    while (next_peer(&it, &voter)) {
-        struct dun_slice report = field(voter, "report");
-        cell(field_text(voter, "name"), width);
-        printf("%-9s  ", state_of(voter));
-        cell(role_of(voter), role_width);
+    for (const struct peer_facts *p = a->facts.peers; p < a->facts.peers + a->facts.count; p++) {
+        struct dun_slice report = p->report.json;
+        cell(p->name, width);
+        printf("%-9s  ", state_of(p));
+        cell(role_of(p->json), role_width);
         cell(version_of(report), 7);
         cell_uptime(report, 7);
         cell(field(report, "clients"), 7);
@@ -168,12 +135,12 @@ static void print_table(const struct ask *a)
         struct dun_slice last = field_text(report, "commit");
         if (zone_width > 0) {
             cell(last, 12);
-            last = field_text(voter, "zone");
+            last = p->zone;
         }
         if (last.len == 0) last = dun_slice_str("-");
         if (voter_width > 0) {
             cell(last, zone_width > 0 ? zone_width : 12);
-            print_edge_cells(field(report, "edge"), voter_width);
+            print_edge_cells(p->report.edge.json, voter_width);
             last.len = 0;
         }
         printf("%.*s\n", (int)last.len, (const char *)last.data);
@@ -219,12 +186,11 @@ static const struct ask *with_history(const struct ask *asks, uint32_t count,
 
 /* ---- backlogs, and the users of the state ---- */
 
-/* Returns the first report of a peer that keeps owed messages, or has lately lost some. */
-static struct dun_slice find_owing_report(const struct ask *a)
+/* Returns "owed" from the first report of a peer that keeps such messages, or has lately lost some. */
+static struct dun_slice find_owed(const struct ask *a)
 {
-    struct peers it = peers_of(a);
-    for (struct dun_slice peer; next_peer(&it, &peer);)
-        if (field(field(peer, "report"), "owed").len != 0) return field(peer, "report");
+    for (const struct peer_facts *p = a->facts.peers; p < a->facts.peers + a->facts.count; p++)
+        if (p->report.owed.json.len != 0) return p->report.owed.json;
     return dun_slice("", 0);
 }
 
@@ -241,7 +207,7 @@ static void ask_api(struct ask *asks, uint32_t count, const struct ask *best,
     if (asks_all) ask_info(asks, count, s->api_key);
     if (best == NULL || !best->answered) return;
     struct ask *voter = &asks[with_history(asks, count, best) - asks];
-    if (find_owing_report(voter).len == 0 && !has_much_state(voter)) return;
+    if (find_owed(voter).len == 0 && !has_much_state(voter)) return;
     if (!asks_all) ask_info(voter, 1, NULL);
     ask_usage(voter, s->api_key);
 }
@@ -250,7 +216,7 @@ static void print_usage(const struct ask *a)
 {
     char size[BYTES_SIZE];
     struct dun_slice usage = field(dun_buf_view(&a->usage), "result");
-    struct dun_slice owed = field(find_owing_report(a), "owed");
+    struct dun_slice owed = find_owed(a);
     if (owed.len != 0 && usage.len != 0)
         usage_print_backlogs(usage);
     else if (field_u64(owed, "bytes") != 0)
@@ -262,40 +228,31 @@ static void print_usage(const struct ask *a)
 
 /* ---- what is wrong ---- */
 
-static void print_missing(struct dun_slice voter)
+static void print_missing(const struct peer_facts *p)
 {
-    struct dun_slice who = field_text(voter, "name"), report = field(voter, "report");
-    struct json_member m;
-    struct json_iter it;
-    /* Every ready edge would repeat what the voters say. */
-    if (dun_slice_is(role_of(voter), "edge") && field_is_true(report, "ready")) return;
-    if (report.len == 0 || json_object(field(report, "missing"), &it) != DUN_OK) return;
-    while (json_next_member(&it, &m)) {
-        struct dun_slice cause =
-            m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
-        printf("missing: %.*s (%.*s), says %.*s\n", (int)m.key.len, (const char *)m.key.data,
-               (int)cause.len, (const char *)cause.data, (int)who.len, (const char *)who.data);
+    if (p->is_edge && p->is_ready) return; /* each would repeat what the voters say */
+    struct json_iter it = field_members(p->report.json, "missing");
+    for (struct json_member m; json_next_member(&it, &m);) {
+        struct dun_slice cause = report_missing(&p->report, m.key);
+        printf("missing: %.*s (%.*s), says %.*s\n", TEXT(m.key), TEXT(cause), TEXT(p->name));
     }
 }
 
 /* What does not fit into the row of a peer. */
 static void print_details(const struct ask *a)
 {
-    struct peers it = peers_of(a);
-    for (struct dun_slice peer; next_peer(&it, &peer);) {
-        struct dun_slice who = field_text(peer, "name");
-        if (strcmp(state_of(peer), "SILENT") == 0)
+    for (const struct peer_facts *p = a->facts.peers; p < a->facts.peers + a->facts.count; p++) {
+        if (strcmp(state_of(p), "SILENT") == 0)
             printf("silent: %.*s is alive but has sent no report; it has just started or stopped\n",
-                   (int)who.len, (const char *)who.data);
-        print_missing(peer);
-        uint64_t refilling = field_u64(field(peer, "report"), "groups_refilling");
+                   TEXT(p->name));
+        print_missing(p);
+        uint64_t refilling = field_u64(p->report.json, "groups_refilling");
         if (refilling != 0)
             printf("refill: %.*s is fetching old messages that it lacks, in %" PRIu64
                    " of its groups\n",
-                   (int)who.len, (const char *)who.data, refilling);
-        if (dun_slice_is(field_text(field(field(peer, "report"), "kafka"), "state"), "filling"))
-            printf("kafka: %.*s is still reading the history of its topics\n", (int)who.len,
-                   (const char *)who.data);
+                   TEXT(p->name), refilling);
+        if (dun_slice_is(p->report.kafka.state, "filling"))
+            printf("kafka: %.*s is still reading the history of its topics\n", TEXT(p->name));
     }
 }
 
@@ -386,9 +343,8 @@ static const struct ask *best_of(const struct ask *asks, uint32_t count)
 
 static bool reports_hung_disk(const struct ask *a)
 {
-    struct peers it = peers_of(a);
-    for (struct dun_slice peer; next_peer(&it, &peer);)
-        if (dun_slice_is(field_text(field(peer, "report"), "code"), "disk_hung")) return true;
+    for (const struct peer_facts *p = a->facts.peers; p < a->facts.peers + a->facts.count; p++)
+        if (dun_slice_is(p->report.code, "disk_hung")) return true;
     return false;
 }
 

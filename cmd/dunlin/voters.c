@@ -51,19 +51,15 @@ static int forget(struct server_api *a, const char *name)
 /* The voters' names, one a line. */
 static int print_list(const struct ask *a, bool json)
 {
-    struct dun_slice status = dun_buf_view(&a->status);
-    struct json_member voter, name;
-    struct json_iter it = field_items(status, "voters");
+    const struct facts *f = &a->facts;
     if (json) {
-        struct dun_slice cluster = field(status, "cluster");
-        printf("%.*s\n", (int)cluster.len, (const char *)cluster.data);
+        printf("%.*s\n", TEXT(f->cluster));
         return EXIT_FINE;
     }
-    bool any = false;
-    for (; json_next_item(&it, &voter); any = true)
-        if (json_find(voter.value, "name", &name) && name.type == JSON_STRING)
-            printf("%.*s\n", (int)name.value.len - 2, (const char *)name.value.data + 1);
-    return any ? EXIT_FINE : args_fail(EXIT_REFUSED, "voters: %s has found no voters", a->url);
+    for (uint32_t i = 0; i < f->voter_count; i++)
+        printf("%.*s\n", TEXT(f->peers[i].name));
+    if (f->voter_count > 0) return EXIT_FINE;
+    return args_fail(EXIT_REFUSED, "voters: %s has found no voters", a->url);
 }
 
 static int list(const struct client_servers *servers, const struct args_server *s)

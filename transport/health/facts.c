@@ -28,7 +28,7 @@ static void read_peers(struct dun_slice array, uint32_t max, struct dun_buf *out
     struct json_iter it;
     if (array.len == 0 || json_array(array, &it) != DUN_OK) return;
     for (struct json_member m; max > 0 && json_next_item(&it, &m); max--) {
-        struct peer_facts p = {0};
+        struct peer_facts p = {.json = m.value};
         field_read(m.value, peer_rows, DUN_COUNT(peer_rows), &p);
         report_read(p.report.json, &p.report);
         if (p.report.ready.is_present) p.ready = p.report.ready;

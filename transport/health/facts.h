@@ -13,7 +13,7 @@ struct peer_facts {
     bool is_voter, is_edge, is_ready, is_stopping;
     bool is_other; /* as finding.of_other */
     /* From the membership. `missing` says why the peer that wrote the document misses this voter. */
-    struct dun_slice name, role, state, zone, namespaces, missing;
+    struct dun_slice json, name, role, state, zone, namespaces, missing;
     struct optional_bool ready; /* for these two, the report's word replaces that of the gossip */
     bool drained;
     struct peer_report report;

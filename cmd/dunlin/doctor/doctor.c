@@ -27,38 +27,27 @@ static bool has_finding(struct dun_slice health, enum finding_code code)
     return false;
 }
 
-/* A string's content or else the value as it is, cut to fit. */
-static void copy(const struct json_member *m, char *out, size_t size)
-{
-    bool quoted = m->type == JSON_STRING;
-    (void)snprintf(out, size, "%.*s", (int)m->value.len - 2 * quoted,
-                   (const char *)m->value.data + quoted);
-}
-
 /* A missing voter is only a warning for the cluster, but scripts rely on doctor's status 1 for it. */
 static void say_lost_contacts(struct doctor *d, const struct cluster_note *note)
 {
     struct json_iter it = field_members(note->finding, "missed_by");
     struct dun_slice voter = field_string(note->finding, "peer");
     for (struct json_member m; json_next_member(&it, &m);) {
-        char cause[32];
-        copy(&m, cause, sizeof cause);
-        doctor_say(d, DOCTOR_FAIL, "contact", note->remedy, "%.*s misses %.*s (%s)", (int)m.key.len,
-                   (const char *)m.key.data, (int)voter.len, (const char *)voter.data, cause);
+        struct dun_slice cause = dun_slice(m.value.data + 1, m.value.len - 2);
+        if (m.type == JSON_STRING)
+            doctor_say(d, DOCTOR_FAIL, "contact", note->remedy, "%.*s misses %.*s (%.*s)",
+                       TEXT(m.key), TEXT(voter), TEXT(cause));
     }
 }
 
 static void say_small_skew(struct doctor *d, struct dun_slice status)
 {
-    struct json_member ms, peer;
-    char name[64];
+    struct dun_slice peer = field_string(status, "skew_peer");
     int64_t skew_ms;
-    if (!json_find(status, "skew_ms", &ms) || json_get_i64(ms.value, &skew_ms) != DUN_OK ||
-        !json_find(status, "skew_peer", &peer))
-        return;
-    copy(&peer, name, sizeof name);
-    doctor_say(d, DOCTOR_OK, "clock_skew", NULL, "the peers' clocks differ by %lld ms at most (%s)",
-               (long long)(skew_ms < 0 ? -skew_ms : skew_ms), name);
+    if (peer.len > 0 && json_get_i64(field(status, "skew_ms"), &skew_ms) == DUN_OK)
+        doctor_say(d, DOCTOR_OK, "clock_skew", NULL,
+                   "the peers' clocks differ by %lld ms at most (%.*s)",
+                   (long long)(skew_ms < 0 ? -skew_ms : skew_ms), TEXT(peer));
 }
 
 static void say_note(void *d, const struct cluster_note *note)
@@ -71,25 +60,20 @@ static void say_note(void *d, const struct cluster_note *note)
     say_lost_contacts(d, note);
 }
 
-static void check_peers(struct doctor *d, struct dun_slice status)
+static void check_peers(struct doctor *d, const struct ask *a)
 {
-    struct json_member self, voter, m;
-    struct json_iter it = field_items(status, "voters");
-    if (!json_find(status, "name", &self)) return;
-    struct dun_slice health = field(status, "health");
+    struct dun_slice status = dun_buf_view(&a->status), health = field(status, "health");
     if (!has_finding(health, FINDING_CLOCK_SKEW)) say_small_skew(d, status);
     cluster_notes(health, say_note, d);
-    while (json_next_item(&it, &voter)) {
-        struct json_member report;
-        char name[64];
-        if (!json_find(voter.value, "name", &m)) continue;
-        copy(&m, name, sizeof name);
-        /* A peer that is cut off sends no report, but the gossip may know its addresses. */
-        bool told = json_find(voter.value, "report", &report) && report.type == JSON_OBJECT;
-        if (told && dun_slice_is(field(report.value, "missing"), "{}"))
+    for (const struct peer_facts *p = a->facts.peers; p < a->facts.peers + a->facts.voter_count;
+         p++) {
+        char name[DUN_NAME_MAX + 1];
+        (void)snprintf(name, sizeof name, "%.*s", TEXT(p->name));
+        if (dun_slice_is(p->report.missing, "{}"))
             doctor_say(d, DOCTOR_OK, "contact", NULL, "%s is in contact with all voters", name);
-        if (!dun_slice_eq(m.value, self.value))
-            doctor_peer(d, name, told ? report.value : voter.value);
+        /* A peer that is cut off sends no report, but the gossip may know its addresses. */
+        if (p != a->facts.self)
+            doctor_peer(d, name, p->report.json.len > 0 ? p->report.json : p->json);
     }
 }
 
@@ -135,7 +119,7 @@ static int check_cluster(struct doctor *d, const char *servers, const char *reme
     while (i < list.count && !asks[i].answered)
         i++;
     if (i < list.count)
-        check_peers(d, dun_buf_view(&asks[i].status));
+        check_peers(d, &asks[i]);
     else
         doctor_say(d, DOCTOR_FAIL, "peer", remedy,
                    "no peer answers, so the ways between peers are not checked: %s", asks[0].why);
