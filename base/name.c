@@ -1,8 +1,6 @@
 /* base/name.c: see the header. */
 #include "base/name.h"
 
-#include "base/limits.h"
-
 bool dun_name_ok(struct dun_slice name)
 {
     if (name.len == 0 || name.len > DUN_NAME_MAX) return false;
@@ -10,6 +8,14 @@ bool dun_name_ok(struct dun_slice name)
         uint8_t c = name.data[i];
         if (c <= ' ' || c >= 0x7f || c == '"' || c == '\\' || c == ',') return false;
     }
+    return true;
+}
+
+bool dun_name_copy(struct dun_slice name, char out[DUN_NAME_MAX + 1])
+{
+    if (!dun_name_ok(name)) return false;
+    memcpy(out, name.data, name.len);
+    out[name.len] = '\0';
     return true;
 }
 

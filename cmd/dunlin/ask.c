@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/args.h"
-#include "cmd/dunlin/table.h"
 #include "transport/client/client.h"
 
 #include <stdio.h>
@@ -71,12 +70,11 @@ static bool is_object(const struct client_http_result *r)
 static void on_status(void *ctx, const struct client_http_result *r)
 {
     struct ask *a = ctx;
-    struct json_member voters;
     size_t len = strlen(a->why);
     if (r->e != DUN_OK) {
         (void)snprintf(a->why + len, sizeof a->why - len, "%s%s", len > 0 ? "; " : "", r->why);
-    } else if (r->status != 200 || !is_object(r) || !json_find(r->body, "voters", &voters) ||
-               voters.type != JSON_ARRAY) {
+    } else if (r->status != 200 || !is_object(r) ||
+               !dun_slice_starts(field(r->body, "voters"), "[")) {
         a->client_port |= strcmp(r->url, a->url) == 0;
         (void)snprintf(a->why + len, sizeof a->why - len,
                        "%s%.150s: no /status there (HTTP %d); give the admin address of a peer",
@@ -98,8 +96,7 @@ static void on_status(void *ctx, const struct client_http_result *r)
 static void on_readyz(void *ctx, const struct client_http_result *r)
 {
     struct ask *a = ctx;
-    struct json_member ready;
-    if (!is_object(r) || !json_find(r->body, "ready", &ready)) return;
+    if (!is_object(r) || field(r->body, "ready").len == 0) return;
     a->readyz_code = r->status;
     json_strip_newlines(&a->readyz, r->body);
 }
@@ -193,11 +190,10 @@ void ask_info(struct ask *asks, uint32_t count, const char *api_key)
         aim_at_port(&asks[i], asks[i].client_port ? 0 : client_port_of(&asks[i]));
     ask_once(asks, count, get("/healthz"), on_healthz);
     for (struct ask *a = asks; a < asks + count; a++) {
-        struct json_member m;
         if (a->client_port && a->readyz_code != 0) parse_known(&a->server, a->url);
         /* The peer would count the request as a refused key, and operators watch that count. */
         if (api_key == NULL && a->answered &&
-            json_find(dun_buf_view(&a->status), "api_needs_key", &m))
+            field_is_true(dun_buf_view(&a->status), "api_needs_key"))
             a->server.count = 0;
     }
     const struct client_http_options info = {

@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/name.h"
-#include "cmd/dunlin/table.h"
 #include "transport/client/client.h"
 
 #include <stdio.h>
@@ -31,12 +30,11 @@ static const char *advice_for(int status)
 static void on_response(void *ctx, const struct client_http_result *r)
 {
     struct response *out = ctx;
-    struct json_member m;
     if (r->e != DUN_OK) {
         (void)snprintf(out->why, sizeof out->why, "%s", r->why);
         out->temporary = true;
     } else if (json_check_type(r->body, JSON_OBJECT) == DUN_OK &&
-               json_find(r->body, "can_stop", &m)) {
+               field(r->body, "can_stop").len > 0) {
         json_strip_newlines(&out->verdict, r->body);
         out->temporary = field_is_true(r->body, "temporary");
     } else {

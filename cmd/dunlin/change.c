@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "cluster/format.h"
-#include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/server_api.h"
+#include "transport/health/facts.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -22,7 +22,7 @@ struct run {
     struct server_api api;
     struct dun_buf body;
     uint64_t id;             /* of the change, if the cluster has given one */
-    struct dun_buf to, from; /* the voters after and before, as text with a NUL */
+    struct dun_buf to, from; /* the voters after and before */
 };
 
 static bool is_done(const struct run *r)
@@ -137,21 +137,21 @@ static int follow(struct run *r)
 
 static void print_plan(const struct run *r)
 {
-    const char *to = (const char *)r->to.data, *from = (const char *)r->from.data;
     bool dry = r->request->dry_run;
     if (is_done(r) && r->request->upgrade)
         printf("The cluster is upgraded already.\n");
     else if (is_done(r) && r->request->cancel)
-        printf("No change is under way. The voters are %s.\n", to);
+        printf("No change is under way. The voters are %.*s.\n", TEXT(r->to));
     else if (r->request->cancel)
         printf("%s the change that is under way.\n", dry ? "Would cancel" : "Cancelling");
     else if (is_done(r))
-        printf("The voters are %s already.\n", to);
+        printf("The voters are %.*s already.\n", TEXT(r->to));
     else if (r->request->upgrade)
-        printf("%s the cluster of %s; older versions cannot join it afterwards.\n",
-               dry ? "Would upgrade" : "Upgrading", to);
+        printf("%s the cluster of %.*s; older versions cannot join it afterwards.\n",
+               dry ? "Would upgrade" : "Upgrading", TEXT(r->to));
     else
-        printf("%s the voters from %s to %s.\n", dry ? "Would change" : "Changing", from, to);
+        printf("%s the voters from %.*s to %.*s.\n", dry ? "Would change" : "Changing",
+               TEXT(r->from), TEXT(r->to));
     if (r->request->upgrade && field_u64(r->api.result, "format_level") < FORMAT_LEVEL_NEWEST)
         printf("%s runs an earlier release than this tool, so this concerns only the upgrade to "
                "that release. dunlin status shows what each peer runs.\n",
@@ -175,8 +175,8 @@ static int carry_out(struct run *r)
 {
     int status = send_request(r, ANSWER_MS, !r->request->dry_run);
     if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->api.command, r->api.why);
-    cluster_names_text(field(r->api.result, "voters"), &r->to);
-    cluster_names_text(field(r->api.result, "present"), &r->from);
+    facts_join(r->api.result, "voters", &r->to);
+    facts_join(r->api.result, "present", &r->from);
     server_api_warn(&r->api);
     if (!r->api.s->json) print_plan(r);
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
@@ -185,11 +185,11 @@ static int carry_out(struct run *r)
     status = follow(r);
     if (status != EXIT_FINE || r->api.s->json) return status;
     r->to.len = 0;
-    cluster_names_text(field(r->api.result, "voters"), &r->to);
+    facts_join(r->api.result, "voters", &r->to);
     if (r->request->upgrade)
         printf("The cluster is upgraded.\n");
     else
-        printf("The voters are %s.\n", (const char *)r->to.data);
+        printf("The voters are %.*s.\n", TEXT(r->to));
     return EXIT_FINE;
 }
 

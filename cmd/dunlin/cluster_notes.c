@@ -6,19 +6,6 @@
 
 #include <stdio.h>
 
-void cluster_names_text(struct dun_slice array, struct dun_buf *out)
-{
-    struct json_iter it;
-    struct json_member m;
-    bool listed = array.len > 0 && json_array(array, &it) == DUN_OK;
-    for (size_t begin = out->len; listed && json_next_item(&it, &m);) {
-        if (m.type != JSON_STRING) continue;
-        if (out->len > begin) dun_buf_byte(out, ',');
-        dun_buf_slice(out, dun_slice(m.value.data + 1, m.value.len - 2));
-    }
-    dun_buf_byte(out, 0);
-}
-
 const char *report_state(struct dun_slice report)
 {
     if (dun_slice_is(field_string(report, "code"), "draining")) return "stopping";

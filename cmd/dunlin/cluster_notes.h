@@ -19,7 +19,5 @@ void cluster_notes(struct dun_slice health, cluster_note_cb cb, void *ctx);
 const char *report_state(struct dun_slice report);
 /* Returns LEVEL_COUNT if no level has this name. */
 enum finding_level cluster_level_named(struct dun_slice name);
-/* Appends a JSON array of names as "n1,n2,n3", with a NUL. */
-void cluster_names_text(struct dun_slice array, struct dun_buf *out);
 
 #endif

@@ -48,13 +48,6 @@ static bool is_refusal(const struct server_api *api, const char *code)
     return dun_slice_starts(field_string(api->error, "detail"), code);
 }
 
-static bool copy_name(struct dun_slice name, char out[DUN_NAME_MAX + 1])
-{
-    if (!dun_name_ok(name)) return false;
-    (void)snprintf(out, DUN_NAME_MAX + 1, "%.*s", (int)name.len, (const char *)name.data);
-    return true;
-}
-
 /* A peer learns of other drains by gossip, which is slower than a loop of commands. So this asks the
  * peer that it counts on, and waits for the gossip if that one is drained already. */
 static int confirm_alternative(struct server_api *api, const struct drain_request *q)
@@ -66,7 +59,7 @@ static int confirm_alternative(struct server_api *api, const struct drain_reques
         int status = send_request(api, &look);
         if (status != EXIT_FINE)
             return server_api_fail(api, status == EXIT_UNKNOWN ? EXIT_UNAVAILABLE : status);
-        if (!copy_name(field_string(api->result, "alternative"), other.peer)) return EXIT_FINE;
+        if (!dun_name_copy(field_string(api->result, "alternative"), other.peer)) return EXIT_FINE;
         (void)send_request(api, &other);
         if (has_state(api, "serving")) return EXIT_FINE;
         if (dun_clock_mono_ms() >= until_ms || !mover_sleep(POLL_MS))
@@ -137,7 +130,7 @@ static int run_drain(struct server_api *api, struct drain_request *q)
         return give_up(api, EXIT_UNKNOWN, q->peer,
                        "has not responded, and may yet obey; see dunlin status");
     if (status != EXIT_FINE) return server_api_fail(api, status);
-    (void)copy_name(field_string(api->result, "peer"), q->peer); /* for "@" */
+    (void)dun_name_copy(field_string(api->result, "peer"), q->peer); /* for "@" */
     server_api_warn(api);
     if (q->undo) {
         mover_print(api,
@@ -182,11 +175,10 @@ int dunlin_drain(int argc, char **argv)
     struct server_api api;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    if (!dun_name_ok(dun_slice_str(p.words[0])))
+    if (!dun_name_copy(dun_slice_str(p.words[0]), q.peer))
         return args_fail(EXIT_USAGE, "drain: \"%s\" is not the name of one peer", p.words[0]);
     if (q.undo && (q.rate != 0 || q.force))
         return args_fail(EXIT_USAGE, "drain: --undo takes neither --rate nor --force");
-    (void)snprintf(q.peer, sizeof q.peer, "%s", p.words[0]);
     status = mover_init(&api, "drain", &s);
     if (status != EXIT_FINE) return status;
     if (strcmp(q.peer, "@") == 0 && api.servers.count != 1)

@@ -9,7 +9,6 @@
 #include "base/limits.h"
 #include "cmd/dunlin/server_api.h"
 #include "store/pattern.h"
-#include "transport/client/client.h"
 #include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/utf8.h"
 

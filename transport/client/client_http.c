@@ -8,6 +8,7 @@
 #include "transport/client/client_backoff.h"
 #include "transport/client/client_wire.h"
 #include "transport/codec/centrifuge/cmd_codes.h"
+#include "transport/codec/field.h"
 #include "transport/codec/http.h"
 #include "transport/codec/json_obj.h"
 
@@ -148,13 +149,10 @@ static void attempt_broken(struct client_http *h, const char *text)
 }
 
 /* The code of an API error; 0: the body is none. */
-static uint32_t api_error_code(struct dun_slice body)
+static uint64_t api_error_code(struct dun_slice body)
 {
-    struct json_member error, code;
-    uint32_t n;
     if (json_check_type(body, JSON_OBJECT) != DUN_OK) return 0;
-    if (!json_find(body, "error", &error) || !json_find(error.value, "code", &code)) return 0;
-    return json_get_u32(code.value, &n) == DUN_OK ? n : 0;
+    return field_u64(field(body, "error"), "code");
 }
 
 static void keep(struct client_http *h)
@@ -176,7 +174,7 @@ static void answered(struct client_http *h)
         finish(h, DUN_OK);
         return;
     }
-    uint32_t code = api_error_code(dun_buf_view(&h->body));
+    uint64_t code = api_error_code(dun_buf_view(&h->body));
     /* 502 and 504 are a proxy's: it asked a server, and got no answer. */
     if (code == CMD_ERR_OUTCOME_UNKNOWN || h->res.status == 502 || h->res.status == 504)
         h->unknown = true;

@@ -215,7 +215,7 @@ static bool headers_clean(struct http_headers *t)
     return true;
 }
 
-static size_t header_count(const struct http_headers *t, const char *name)
+size_t http_count(const struct http_headers *t, const char *name)
 {
     size_t n = 0;
     for (size_t i = 0; i < t->count; i++)
@@ -228,7 +228,7 @@ static bool content_length(const struct http_headers *t, uint64_t *out)
 {
     struct dun_slice v;
     *out = 0;
-    size_t n = header_count(t, "content-length");
+    size_t n = http_count(t, "content-length");
     if (n == 0) return true;
     if (n > 1 || !http_find(t, "content-length", &v) || v.len == 0 || v.len > 18) return false;
     for (size_t i = 0; i < v.len; i++) {
@@ -305,8 +305,8 @@ static dun_err check_chunked(struct http_reader *r, const struct http_request *o
 {
     struct dun_slice coding = {0};
     http_find(&out->headers, "transfer-encoding", &coding);
-    if (header_count(&out->headers, "content-length") > 0 || out->minor == 0) return bad(r);
-    if (header_count(&out->headers, "transfer-encoding") > 1) return bad(r);
+    if (http_count(&out->headers, "content-length") > 0 || out->minor == 0) return bad(r);
+    if (http_count(&out->headers, "transfer-encoding") > 1) return bad(r);
     if (http_same(coding, "chunked")) return DUN_OK;
     return refuse(r, DUN_E_MALFORMED, HTTP_STATUS_NOT_IMPLEMENTED);
 }
@@ -315,10 +315,10 @@ static dun_err check_chunked(struct http_reader *r, const struct http_request *o
 static dun_err check_body(struct http_reader *r, struct http_request *out)
 {
     struct dun_slice expect;
-    size_t hosts = header_count(&out->headers, "host");
+    size_t hosts = http_count(&out->headers, "host");
     if (hosts > 1 || (hosts == 0 && out->minor > 0)) return bad(r);
     if (!content_length(&out->headers, &out->content_length)) return bad(r);
-    r->chunked = header_count(&out->headers, "transfer-encoding") > 0;
+    r->chunked = http_count(&out->headers, "transfer-encoding") > 0;
     if (r->chunked && check_chunked(r, out) != DUN_OK) return DUN_E_MALFORMED;
     out->has_body = r->chunked || out->content_length > 0;
     out->whole = !out->has_body;
@@ -350,7 +350,7 @@ static dun_err parse_request(struct http_reader *r, const uint8_t *buf, struct h
     if (!split_target(out)) return bad(r);
     out->minor = (uint8_t)p.http_minor;
     out->keep_alive = keeps_alive(&out->headers, p.http_minor);
-    out->upgrade = header_count(&out->headers, "upgrade") > 0 &&
+    out->upgrade = http_count(&out->headers, "upgrade") > 0 &&
                    http_has_token(&out->headers, "connection", "upgrade");
     out->head_only = p.method == HTTP_HEAD;
     return check_body(r, out);
@@ -439,8 +439,8 @@ dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len
     if (e != DUN_OK) return e;
     if (!content_length(&out->headers, &out->content_length)) return bad(r);
     /* llhttp overlooks an empty Transfer-Encoding. */
-    if (header_count(&out->headers, "transfer-encoding") > 0 &&
-        header_count(&out->headers, "content-length") > 0)
+    if (http_count(&out->headers, "transfer-encoding") > 0 &&
+        http_count(&out->headers, "content-length") > 0)
         return bad(r);
     out->status = (int)p.status_code;
     if (out->status < 100 || out->status > 599) return bad(r);

@@ -87,6 +87,7 @@ DUN_MUST_USE dun_err http_read(struct http_reader *r, uint8_t *buf, size_t len,
 
 #define HTTP_CONTINUE_LINE "HTTP/1.1 100 Continue\r\n\r\n"
 
+size_t http_count(const struct http_headers *t, const char *name); /* of that name, in any case */
 /* First header of that name, any case; false if absent. */
 bool http_find(const struct http_headers *h, const char *name, struct dun_slice *value);
 /* The elements of a comma-separated header, through all its lines. Set the first two members, and

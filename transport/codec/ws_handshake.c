@@ -37,14 +37,6 @@ static bool key_valid(struct dun_slice key)
     return base64_read(key, BASE64_PADDED, raw, sizeof raw, &n) && n == sizeof raw;
 }
 
-static size_t count(const struct http_headers *h, const char *name)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < h->count; i++)
-        n += http_same(h->at[i].name, name);
-    return n;
-}
-
 dun_err ws_check_request(const struct http_request *req, struct dun_slice *key)
 {
     struct dun_slice v;
@@ -52,10 +44,10 @@ dun_err ws_check_request(const struct http_request *req, struct dun_slice *key)
     if (!dun_slice_is(req->method, "GET") || req->minor < 1) return DUN_E_MALFORMED;
     if (!http_has_token(&req->headers, "connection", "upgrade")) return DUN_E_MALFORMED;
     if (req->has_body) return DUN_E_MALFORMED; /* its bytes would pass for frames */
-    if (count(&req->headers, "sec-websocket-version") != 1) return DUN_E_MALFORMED;
+    if (http_count(&req->headers, "sec-websocket-version") != 1) return DUN_E_MALFORMED;
     if (!http_find(&req->headers, "sec-websocket-version", &v)) return DUN_E_MALFORMED;
     if (!dun_slice_is(v, "13")) return DUN_E_STALE;
-    if (count(&req->headers, "sec-websocket-key") != 1) return DUN_E_MALFORMED;
+    if (http_count(&req->headers, "sec-websocket-key") != 1) return DUN_E_MALFORMED;
     if (!http_find(&req->headers, "sec-websocket-key", &v) || !key_valid(v)) return DUN_E_MALFORMED;
     *key = v;
     return DUN_OK;
@@ -197,7 +189,7 @@ dun_err ws_check_response(const struct http_response *res, const char *key)
     if (!http_has_token(&res->headers, "connection", "upgrade")) return DUN_E_MALFORMED;
     if (http_find(&res->headers, "sec-websocket-extensions", &v)) return DUN_E_MALFORMED;
     ws_accept_key(dun_slice_str(key), accept);
-    if (count(&res->headers, "sec-websocket-accept") != 1) return DUN_E_MALFORMED;
+    if (http_count(&res->headers, "sec-websocket-accept") != 1) return DUN_E_MALFORMED;
     if (!http_find(&res->headers, "sec-websocket-accept", &v)) return DUN_E_MALFORMED;
     return dun_slice_is(v, accept) ? DUN_OK : DUN_E_MALFORMED;
 }

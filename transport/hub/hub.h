@@ -15,7 +15,6 @@
 #ifndef DUN_TRANSPORT_HUB_HUB_H
 #define DUN_TRANSPORT_HUB_HUB_H
 
-#include "transport/hub/log/wait.h"
 #include "transport/hub/session.h"
 
 /* Borrows @options, @store and what @ops points to until hub_deinit(). */

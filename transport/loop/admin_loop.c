@@ -68,7 +68,6 @@ static void on_tick(uv_timer_t *t)
     hub_tick(&a->hub);
     worker_ops_watch_edges(&a->ops, &a->hub, &a->dashboard.view.verdict);
     view_tick(&a->hub);
-    stop_poll_tick(&a->hub);
     sampler_tick(&a->ops.l->sampler, a->hub.now_ms);
     a->accept.refused_told =
         a->hub.clients.refused; /* that one made room for another is no fault */

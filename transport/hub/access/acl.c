@@ -4,7 +4,7 @@
 #include "store/pattern.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/jwt.h"
-#include "transport/hub/log/names.h"
+#include "transport/hub/log/log.h"
 
 /* Begins to read the entries for @right. Returns false if there are none. */
 static bool open_list(struct dun_slice acl, enum rights_right right, struct json_iter *it)

@@ -1,8 +1,6 @@
 /* transport/hub/bus/relay.c: see the header. */
 #include "transport/hub/bus/relay.h"
 
-#include "base/alloc.h"
-
 #include <sodium.h>
 
 /* Only the other peer can tell whether a key is right, so strangers could fill the link to it. Long

@@ -1,7 +1,6 @@
 /* transport/hub/cursor/backfill.c: see the header. */
 #include "transport/hub/cursor/backfill.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "transport/hub/cursor/cursor.h"

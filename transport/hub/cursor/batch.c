@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round.h"
 #include "transport/hub/cursor/send.h"

@@ -4,7 +4,6 @@
 #include "store/feed_rules.h"
 #include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/batch.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round.h"
 #include "transport/hub/cursor/send.h"

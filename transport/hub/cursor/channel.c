@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "store/cache.h"
 #include "transport/hub/cursor/coalesce.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/cursor.h"
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"

@@ -3,8 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_CURSOR_CHANNEL_H
 #define DUN_TRANSPORT_HUB_CURSOR_CHANNEL_H
 
-#include "transport/hub/log/names.h"
-#include "transport/hub/state/session_state.h"
+#include "transport/hub/log/log.h"
 
 /* The channels that clients have subscribed to, which leaves out the parts of patterns. */
 static inline size_t hub_channel_count(const struct hub *h)

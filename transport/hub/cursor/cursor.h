@@ -3,6 +3,7 @@
 #define DUN_TRANSPORT_HUB_CURSOR_CURSOR_H
 
 #include "transport/hub/cursor/channel.h"
+#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/sub.h"
 #include "transport/hub/log/pages.h"
 

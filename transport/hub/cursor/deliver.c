@@ -7,7 +7,6 @@
 #include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/batch.h"
 #include "transport/hub/cursor/coalesce.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/send.h"
 #include "transport/hub/log/log.h"

@@ -12,7 +12,6 @@
  *     messages after the position. The cursor requests the later steps.
  * In cache mode (sub_owed.newest), a client recovers only the newest message. That
  * mode is unrelated to an edge's cache. */
-#include "base/assert.h"
 #include "store/feed_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/large.h"

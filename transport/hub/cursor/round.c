@@ -6,7 +6,6 @@
 #include "store/tree_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/warn.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/send.h"

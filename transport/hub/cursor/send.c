@@ -5,7 +5,6 @@
 #include "store/feed_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/large.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/shown.h"
 #include "transport/hub/log/log.h"

@@ -13,7 +13,6 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/cursor/conflate.h"
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/log/log.h"

@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/log/budget.h"
-#include "transport/hub/log/names.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 
 enum {

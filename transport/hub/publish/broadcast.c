@@ -14,7 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/log/names.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish/pace.h"
 #include "transport/hub/publish/publish.h"

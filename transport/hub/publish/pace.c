@@ -13,7 +13,7 @@
  *     publishers, and a stalled one soon holds up nobody. */
 #include "transport/hub/publish/pace.h"
 #include "transport/hub/conn/session_io.h"
-#include "transport/hub/log/names.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 
 static struct session *first_in(const struct dun_list *queue)

@@ -18,7 +18,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/internal_channels.h"
-#include "transport/hub/log/names.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/log/quota.h"
 #include "transport/hub/log/wait.h"
 #include "transport/hub/options.h"

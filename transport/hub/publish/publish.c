@@ -3,7 +3,7 @@
 
 #include "transport/codec/payload.h"
 #include "transport/hub/access/access.h"
-#include "transport/hub/log/names.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish/lookup.h"
 #include "transport/hub/publish/pending.h"

@@ -1,7 +1,6 @@
 /* transport/loop/report/process.c: see the header. Source of the fields: proc(5). */
 #include "transport/loop/report/process.h"
 
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/fds.h"
 #include "base/thread.h"

@@ -2,7 +2,6 @@
 #include "transport/protocol/admin/admin.h"
 
 #include "base/addr.h"
-#include "base/assert.h"
 #include "transport/codec/forwarded.h"
 #include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"

@@ -2,7 +2,6 @@
 #include "transport/protocol/admin/console.h"
 
 #include "base/assert.h"
-#include "store/pattern.h"
 #include "transport/codec/centrifuge/api.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"

@@ -46,20 +46,13 @@ static bool change_needs(const struct node_status *n, const char *name)
            (n->voter && (c->progress.to.count == 0 || !c->progress.can_cancel));
 }
 
-static bool copy_name(struct dun_slice name, char out[DUN_NAME_MAX + 1])
-{
-    if (!dun_name_ok(name)) return false;
-    (void)snprintf(out, DUN_NAME_MAX + 1, "%.*s", (int)name.len, (const char *)name.data);
-    return true;
-}
-
 /* ---- at the peers that are asked ---- */
 
 static void on_ask(struct hub *h, const char *from_peer, struct mp_reader *r)
 {
     char name[DUN_NAME_MAX + 1];
     uint64_t id = mp_read_uint(r);
-    if (!copy_name(mp_read_bytes(r, DUN_NAME_MAX), name) || !mp_at_end(r)) return;
+    if (!dun_name_copy(mp_read_bytes(r, DUN_NAME_MAX), name) || !mp_at_end(r)) return;
     struct hub_status st;
     struct dun_buf report = {0};
     struct dun_buf b = {0};
@@ -176,11 +169,6 @@ void stop_poll_listen(struct hub *h)
     bus_listen(h, BUS_STOP_REPLY, on_reply);
 }
 
-void stop_poll_tick(struct hub *h)
-{
-    polls_of(h)->begun = 0;
-}
-
 /* ---- the request ---- */
 
 static void ask_peer(struct stop_poll *poll, const struct hub_status *st, const char *name)
@@ -229,7 +217,7 @@ static void ask_peers(struct stop_poll *poll, const char *name)
 static void begin_poll(struct session *s, const char *name, uint64_t reserve_ms)
 {
     struct hub *h = s->hub;
-    if (++polls_of(h)->begun > POLLS_S_MAX) {
+    if (!dun_rate_window_take(&polls_of(h)->begun, (uint32_t)session_now_s(h), 1, POLLS_S_MAX)) {
         proto_http_text(s, 503, "too many requests; try again\n", "Retry-After: 1\r\n");
         return;
     }
@@ -260,7 +248,7 @@ void stop_poll_request(struct session *s, const struct http_request *req)
     /* A misspelt parameter must not get a verdict on another peer. */
     if ((req->query.len != 0 &&
          http_query(req->query, "name", session_buffer_empty(&h->scratch), &asked) != DUN_OK) ||
-        !copy_name(asked, name))
+        !dun_name_copy(asked, name))
         proto_http_text(s, 400, "ask for /can-stop?name=PEER, with the name of a peer\n", NULL);
     else
         begin_poll(s, name, 0);

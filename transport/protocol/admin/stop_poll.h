@@ -12,9 +12,9 @@
 
 /* Zero-initialise to start. */
 struct stop_polls {
-    uint32_t reserving;   /* polls that are to reserve a stop, and still wait */
-    uint32_t begun;       /* since the last tick */
-    uint64_t reserved_ms; /* when the last reservation that got a yes ends */
+    uint32_t reserving;           /* polls that are to reserve a stop, and still wait */
+    struct dun_rate_window begun; /* each second */
+    uint64_t reserved_ms;         /* when the last reservation that got a yes ends */
 };
 
 /* Makes @h reply to other peers. Call it for one worker, since a peer may have no admin listener. */
@@ -25,6 +25,5 @@ void stop_poll_listen(struct hub *h);
 /* GET and POST. Both respond within 3 s. */
 void stop_poll_request(struct session *s, const struct http_request *req);
 void stop_poll_reserve(struct session *s, const struct http_request *req);
-void stop_poll_tick(struct hub *h); /* once a second */
 
 #endif

@@ -33,7 +33,7 @@ static struct view *view_of(const struct hub *h)
 
 /* ---- this peer's own view ---- */
 
-static void take_sample(struct hub *h)
+void view_tick(struct hub *h)
 {
     struct view *v = view_of(h);
     struct hub_status st;
@@ -92,7 +92,7 @@ static void write_busiest(struct hub *h, struct dun_buf *b)
 static struct dun_slice own_view(struct hub *h, enum view_topic topic, uint64_t after)
 {
     struct dun_buf *b = session_buffer_empty(&h->body);
-    if (view_of(h)->timeline.sample_count == 0) take_sample(h);
+    if (view_of(h)->timeline.sample_count == 0) view_tick(h);
     if (topic == VIEW_CLUSTER)
         write_cluster(h, after, b);
     else
@@ -196,17 +196,11 @@ void view_send(struct session *s, enum view_topic topic, uint64_t after)
     bool silent = strcmp(v->voter, v->silent) == 0 && s->hub->now_ms < v->silent_ms;
     if (v->voter[0] == '\0' || silent)
         send_json(s, own_view(s->hub, topic, after));
-    else if (++v->asked > QUESTIONS_S_MAX)
+    else if (!dun_rate_window_take(&v->asked, (uint32_t)session_now_s(s->hub), 1, QUESTIONS_S_MAX))
         proto_http_text(s, 503, "too many requests for an edge; ask a voter\n",
                         "Retry-After: 1\r\n");
     else
         ask_voter(s, topic, after);
-}
-
-void view_tick(struct hub *h)
-{
-    take_sample(h);
-    view_of(h)->asked = 0;
 }
 
 void view_listen(struct hub *h)

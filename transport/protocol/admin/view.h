@@ -22,7 +22,7 @@ struct view {
     char voter[DUN_NAME_MAX + 1];  /* whom to ask; "": nobody */
     char silent[DUN_NAME_MAX + 1]; /* a voter that is not asked until silent_ms */
     uint64_t silent_ms;
-    uint32_t asked; /* since the last tick */
+    struct dun_rate_window asked; /* each second */
 };
 
 void view_listen(struct hub *h);

@@ -42,6 +42,13 @@ struct api_call {
     struct dun_buf replies;
 };
 
+/* How a method refuses its call. @detail is a static text. */
+static inline dun_err api_deny(struct api_refusal *why, enum cmd_error code, const char *detail)
+{
+    *why = (struct api_refusal){.code = code, .detail = detail};
+    return DUN_E_DENIED;
+}
+
 /* From now on the session waits for its answer. */
 struct api_call *api_call_begin(struct session *s);
 struct api_call *api_call(struct session *s);

@@ -39,10 +39,8 @@ static bool read_number(struct dun_slice value, uint32_t min, uint32_t max, uint
 static const char *read_peer(struct dun_slice value, struct dun_buf *scratch, struct request *q)
 {
     struct dun_slice name;
-    if (json_get_string(value, scratch, &name) != DUN_OK || !dun_name_ok(name))
-        return "peer is not the name of a peer";
-    (void)snprintf(q->peer, sizeof q->peer, "%.*s", (int)name.len, (const char *)name.data);
-    return NULL;
+    bool ok = json_get_string(value, scratch, &name) == DUN_OK && dun_name_copy(name, q->peer);
+    return ok ? NULL : "peer is not the name of a peer";
 }
 
 /* An unknown member is refused: a misspelt `peer` or `dry_run` must not drain this peer. */
@@ -276,9 +274,7 @@ static dun_err run_call(struct session *s, struct request *q, struct dun_slice b
     if (refusal == NULL)
         refusal = is_own ? carry_out(s->hub, q, api_call_body(s)) : forward_call(s, q, body);
     if (refusal == NULL && is_own) api_call_answer(s, 200);
-    if (refusal == NULL) return DUN_OK;
-    *why = (struct api_refusal){.code = CMD_ERR_BAD_REQUEST, .detail = refusal};
-    return DUN_E_DENIED;
+    return refusal == NULL ? DUN_OK : api_deny(why, CMD_ERR_BAD_REQUEST, refusal);
 }
 
 dun_err api_drain(struct session *s, struct dun_slice body, struct api_refusal *why)

@@ -25,15 +25,9 @@
 
 #include <stdio.h>
 
-static dun_err refuse(struct api_refusal *why, enum cmd_error code, const char *detail)
-{
-    *why = (struct api_refusal){.code = code, .detail = detail};
-    return DUN_E_DENIED;
-}
-
 static dun_err unless_failed(dun_err e, struct api_refusal *why)
 {
-    return e == DUN_OK ? DUN_OK : refuse(why, cmd_error_of(e), dun_err_text(e));
+    return e == DUN_OK ? DUN_OK : api_deny(why, cmd_error_of(e), dun_err_text(e));
 }
 
 /* For a request to the cluster that has no result. */
@@ -70,10 +64,10 @@ static dun_err check_size(const struct hub_options *o, const struct api_publish 
     if (size <= hub_max_message_size(o)) return DUN_OK;
     bool binary = payload_is_binary(q->data) && !q->reads_as_json;
     if (hub_max_message_size(o) != DUN_PAYLOAD_DEFAULT)
-        return refuse(why, CMD_ERR_BAD_REQUEST, "data is over store.max_message_size");
-    return refuse(why, CMD_ERR_BAD_REQUEST,
-                  binary ? "b64data is over 65535 bytes, the limit for binary data"
-                         : "data is over 65536 bytes; see store.max_message_size");
+        return api_deny(why, CMD_ERR_BAD_REQUEST, "data is over store.max_message_size");
+    return api_deny(why, CMD_ERR_BAD_REQUEST,
+                    binary ? "b64data is over 65535 bytes, the limit for binary data"
+                           : "data is over 65536 bytes; see store.max_message_size");
 }
 
 static void published(struct session *s, uint32_t tag, const struct node_reply *r)
@@ -267,7 +261,7 @@ static dun_err history_remove(struct session *s, struct dun_slice body, struct a
     dun_err e = api_decode_channel(body, &s->hub->scratch, &q, why);
     if (e != DUN_OK || !check_channel(s, q.channel, RIGHTS_HISTORY)) return e;
     if (hub_ns(s->hub, q.channel)->source != HUB_SOURCE_CLUSTER)
-        return refuse(why, CMD_ERR_NOT_AVAILABLE, "the history of this channel is in Kafka");
+        return api_deny(why, CMD_ERR_NOT_AVAILABLE, "the history of this channel is in Kafka");
     api_call(s)->http.replied = done;
     return unless_failed(pending_remove(s, 0, q.channel), why);
 }
@@ -360,14 +354,15 @@ static dun_err give(struct session *s, enum control_kind kind, const struct api_
     uint8_t key[RELAY_KEY_BYTES];
     dun_err dated = call_time_read(body, &called);
     if (dated == DUN_E_MALFORMED) {
-        (void)refuse(why, CMD_ERR_BAD_REQUEST,
-                     "called must be {\"at_ms\": integer, \"ago_ms\": integer}");
+        (void)api_deny(why, CMD_ERR_BAD_REQUEST,
+                       "called must be {\"at_ms\": integer, \"ago_ms\": integer}");
         return DUN_E_MALFORMED;
     }
     if (q->session.len > 0) {
         if (!relay_read_key(q->session, key))
-            return refuse(why, CMD_ERR_BAD_REQUEST,
-                          "session is not 32 hexadecimal digits; take it from the connect result");
+            return api_deny(
+                why, CMD_ERR_BAD_REQUEST,
+                "session is not 32 hexadecimal digits; take it from the connect result");
         o.session = dun_slice(key, sizeof key);
     }
     if (dated == DUN_OK && kind == CONTROL_DISCONNECT) { /* The others' terms are their body. */
@@ -404,7 +399,7 @@ static dun_err check_terms(const struct hub *h, struct dun_slice terms, struct a
     bool ended =
         jwt_read_claims(terms, &scratch, &claims) == DUN_OK && access_has_ended(h, &claims);
     dun_buf_deinit(&scratch);
-    return ended ? refuse(why, CMD_ERR_EXPIRED, "expire_at has passed; it is in Unix seconds")
+    return ended ? api_deny(why, CMD_ERR_EXPIRED, "expire_at has passed; it is in Unix seconds")
                  : DUN_OK;
 }
 
@@ -452,8 +447,8 @@ static dun_err rpc(struct session *s, struct dun_slice body, struct api_refusal 
     dun_err e = api_decode_rpc(body, &s->hub->scratch, &q, why);
     if (e != DUN_OK) return e;
     if (s->hub->options->backend.urls[BACKEND_RPC] == NULL)
-        return refuse(why, CMD_ERR_METHOD_NOT_FOUND,
-                      "calls go to backend.rpc_url, which is not set");
+        return api_deny(why, CMD_ERR_METHOD_NOT_FOUND,
+                        "calls go to backend.rpc_url, which is not set");
     struct json_obj o = json_obj_begin(api_call_body(s));
     json_obj_text(&o, "transport", dun_slice_str("api"));
     json_obj_text(&o, "method", q.method);

@@ -2,7 +2,6 @@
 #include "transport/protocol/api/api_sessions.h"
 
 #include "base/alloc.h"
-#include "base/assert.h"
 #include "cluster/format.h"
 #include "store/pattern.h"
 #include "store/sessions/list.h"
@@ -61,12 +60,6 @@ static const struct form removal_form = {CLIENT, USER, MAY_HAVE "user and client
 static const struct form prune_form = {USER, DRY_RUN,
                                        MAY_HAVE "user, offline_s, dry_run and cursor"};
 
-static dun_err refuse(struct api_refusal *why, enum cmd_error code, const char *detail)
-{
-    *why = (struct api_refusal){.code = code, .detail = detail};
-    return DUN_E_DENIED;
-}
-
 static bool has_unknown_member(struct dun_slice body, const struct form *form)
 {
     struct json_iter it;
@@ -101,21 +94,21 @@ static dun_err decode_request(struct hub *h, struct dun_slice body, const struct
     dun_buf_reserve(&h->scratch, body.len);
     if (json_obj_read(body, fields + form->first, form->last - form->first + 1, &h->scratch, out) !=
         DUN_OK) {
-        (void)refuse(why, CMD_ERR_BAD_REQUEST,
-                     "user, client_id and cursor must be strings, limit and offline_s whole "
-                     "numbers, and dry_run true or false");
+        (void)api_deny(why, CMD_ERR_BAD_REQUEST,
+                       "user, client_id and cursor must be strings, limit and offline_s whole "
+                       "numbers, and dry_run true or false");
         return DUN_E_MALFORMED;
     }
-    if (has_unknown_member(body, form)) return refuse(why, CMD_ERR_BAD_REQUEST, form->refusal);
+    if (has_unknown_member(body, form)) return api_deny(why, CMD_ERR_BAD_REQUEST, form->refusal);
     if (out->user.len > UINT16_MAX || out->client.len > SESSION_CLIENT_MAX)
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "a user has at most 65,535 bytes, and a client id at most 1,024");
+        return api_deny(why, CMD_ERR_BAD_REQUEST,
+                        "a user has at most 65,535 bytes, and a client id at most 1,024");
     if (h->options->mqtt.namespace == NULL)
-        return refuse(why, CMD_ERR_NOT_AVAILABLE,
-                      "MQTT is off at this peer, because mqtt.namespace is not set");
+        return api_deny(why, CMD_ERR_NOT_AVAILABLE,
+                        "MQTT is off at this peer, because mqtt.namespace is not set");
     if (out->cursor.len != 0 && !read_cursor(out->cursor, &out->from))
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "cursor is not from a result of this method; leave it out to begin again");
+        return api_deny(why, CMD_ERR_BAD_REQUEST,
+                        "cursor is not from a result of this method; leave it out to begin again");
     return DUN_OK;
 }
 
@@ -225,8 +218,8 @@ dun_err api_sessions(struct session *s, struct dun_slice body, struct api_refusa
     dun_err e = decode_request(s->hub, body, &listing_form, &q, why);
     if (e != DUN_OK) return e;
     if (q.limit > LIMIT_MAX)
-        return refuse(why, CMD_ERR_BAD_REQUEST, "limit is over 1000; continue with the cursor");
-    if (!group_read_is_possible(s->hub)) return refuse(why, CMD_ERR_NOT_AVAILABLE, ask_a_voter);
+        return api_deny(why, CMD_ERR_BAD_REQUEST, "limit is over 1000; continue with the cursor");
+    if (!group_read_is_possible(s->hub)) return api_deny(why, CMD_ERR_NOT_AVAILABLE, ask_a_voter);
 
     struct listing *l = dun_calloc(1, sizeof *l + q.user.len + q.client.len);
     l->read.read = write_page;
@@ -295,7 +288,7 @@ dun_err api_sessions_usage(struct session *s, struct dun_slice body, struct api_
     struct hub_status st;
     dun_err e = api_decode_empty(body, why);
     if (e != DUN_OK) return e;
-    if (!group_read_is_possible(s->hub)) return refuse(why, CMD_ERR_NOT_AVAILABLE, ask_a_voter);
+    if (!group_read_is_possible(s->hub)) return api_deny(why, CMD_ERR_NOT_AVAILABLE, ask_a_voter);
     s->hub->ops.status(s->hub->ops.ctx, &st);
     struct json_obj reply = json_obj_begin(api_call_body(s));
     struct json_obj result = json_obj_object(&reply, "result");
@@ -357,8 +350,8 @@ dun_err api_sessions_remove(struct session *s, struct dun_slice body, struct api
     dun_err e = decode_request(s->hub, body, &removal_form, &q, why);
     if (e != DUN_OK) return e;
     if (q.client.len == 0)
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "client_id is required; sessions_prune removes sessions by user and age");
+        return api_deny(why, CMD_ERR_BAD_REQUEST,
+                        "client_id is required; sessions_prune removes sessions by user and age");
     api_call(s)->http.replied = on_removed;
     submit_removal(s, (struct session_entry){.type = SESSION_REMOVE,
                                              .user = q.user.len != 0 ? q.user : dun_slice("", 0),
@@ -390,16 +383,16 @@ dun_err api_sessions_prune(struct session *s, struct dun_slice body, struct api_
     dun_err e = decode_request(s->hub, body, &prune_form, &q, why);
     if (e != DUN_OK) return e;
     if (q.user.data == NULL || q.offline_s == ANY_AGE)
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "user and offline_s are required; an empty user means anonymous clients");
+        return api_deny(why, CMD_ERR_BAD_REQUEST,
+                        "user and offline_s are required; an empty user means anonymous clients");
     uint32_t level = s->hub->ops.format_level(s->hub->ops.ctx);
     if (level == FORMAT_LEVEL_NONE) {
         api_call_unready(s);
         return DUN_OK;
     }
     if (!format_is_allowed(FORMAT_PRUNE, level))
-        return refuse(why, CMD_ERR_NOT_AVAILABLE,
-                      "a removal by age needs format level 3; run `dunlin cluster upgrade`");
+        return api_deny(why, CMD_ERR_NOT_AVAILABLE,
+                        "a removal by age needs format level 3; run `dunlin cluster upgrade`");
     struct session_list list = {.user = q.user, .offline_s = q.offline_s, .from = q.from};
     api_call(s)->http.replied = on_pruned;
     submit_removal(s, session_prune_entry(&list, q.dry_run));

@@ -21,9 +21,8 @@ static dun_err read_names(struct dun_slice array, struct dun_buf *scratch, struc
     while (json_next_item(&it, &item)) {
         struct dun_slice text;
         char name[DUN_NAME_MAX + 1] = "";
-        if (json_get_string(item.value, scratch, &text) != DUN_OK || !dun_name_ok(text))
+        if (json_get_string(item.value, scratch, &text) != DUN_OK || !dun_name_copy(text, name))
             return refuse(why, "an entry is not a peer's name");
-        memcpy(name, text.data, text.len);
         if (voter_names_has(out, name)) return refuse(why, "a peer is named twice");
         if (out->count == DUN_VOTERS_MAX) return refuse(why, "a cluster has at most 7 voters");
         memcpy(out->at[out->count++], name, sizeof name);
@@ -158,11 +157,11 @@ dun_err api_voters_forget(struct session *s, struct dun_slice body, struct api_r
     struct json_member dry_run;
     dun_err e = api_decode_name(body, &s->hub->scratch, &name, why);
     if (e != DUN_OK) return e;
-    if (!dun_name_ok(name)) return refuse(why, "no other voter has this name");
+    if (!dun_name_copy(name, c.asked.names.at[0]))
+        return refuse(why, "no other voter has this name");
     if (json_find(body, "dry_run", &dry_run) && dry_run.type != JSON_NULL &&
         !dun_slice_is(dry_run.value, "false"))
         return refuse(why, "voters_forget has no dry_run; nothing is changed");
-    memcpy(c.asked.names.at[0], name.data, name.len);
     run_change(s, &c);
     return DUN_OK;
 }
