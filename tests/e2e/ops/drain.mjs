@@ -141,6 +141,25 @@ story('drained voters keep the cluster whole, and the last one is refused', asyn
   await listeners.dialNoMore();
 });
 
+story('a drain warns if it relies on a few clients of the voters', async (t) => {
+  const { peers: [n1], edges: [e1] } = await startCluster({ peers: 1, edges: 1, config: CONFIG });
+  const lookAtDrain = async () => (await api(e1, 'drain', { peer: 'e1', dry_run: true })).json().result;
+  const atEdge = await listen(t, 18, () => e1, () => [n1]);
+  await refused(e1, /last_edge/, 'drain', 'e1');
+
+  const stray = await listen(t, 1, () => n1, () => []);
+  await until('e1 has heard of that client', 10_000, lookAtDrain, SLOWLY);
+  const warned = await tool([n1], 'drain', 'e1', '--dry-run', '--json');
+  assert.match(warned.stderr, /drain: warning: .*less than a tenth/);
+  assert.equal(warned.status, 0);
+
+  const second = await listen(t, 1, () => n1, () => []);
+  await until('the voter has a tenth', 10_000, async () => !(await lookAtDrain()).warning, SLOWLY);
+  const drained = await tool([n1], 'drain', 'e1');
+  assert.deepEqual([drained.status, drained.stderr], [0, '']);
+  for (const listeners of [atEdge, stray, second]) await listeners.dialNoMore();
+});
+
 story('a peer admits no client once it has said that it is drained', async () => {
   const { peers: [n1] } = await startCluster({ peers: 1, config: CONFIG });
   const isDrained = async () => (await call(n1, 'drain', { peer: 'n1', dry_run: true })).state === 'drained';

@@ -8,7 +8,7 @@ import { until } from '../lib/wait.mjs';
 
 const REFUSAL = { error: { code: 107, message: 'bad request', detail: 'not today' } };
 const report = (clients) => ({ ready: true, clients });
-const STATUS = { name: 'n1', voters: [{ name: 'n1', report: report(100) }, { name: 'n2', report: report(0) }] };
+const STATUS = { name: 'n1', health: {}, voters: [{ name: 'n1', report: report(100) }, { name: 'n2', report: report(0) }] };
 
 /** Gives the API calls the @replies in turn, and then the last one for ever. Each is a status, a body or 'close'. */
 async function startMock(t, replies) {

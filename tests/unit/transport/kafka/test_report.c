@@ -1,6 +1,7 @@
 /* Claims of transport/kafka/report.h. */
 #include "tests/unit/transport/codec/codec_test.h"
 #include "transport/codec/json.h"
+#include "transport/health/report.h"
 #include "transport/kafka/report.h"
 
 static struct kafka_status *status; /* too large for the stack */
@@ -100,6 +101,25 @@ static void drops_are_counted_by_topic_and_reason(void **state)
     has(written(report_long), "\"dropped\":{\"too_big\":3}");
 }
 
+static void other_peers_read_it_back(void **state)
+{
+    (void)state;
+    struct peer_report r;
+    status->topics[0].lag = 7;
+    status->topics[0].has_id = true;
+    status->partitions_read = 4;
+    status->topics_failing = 1;
+    strcpy(status->why, "no broker");
+    dun_buf_str(&text, "{\"kafka\":");
+    report_short(status, &text);
+    dun_buf_byte(&text, '}');
+    report_read(dun_buf_view(&text), &r);
+    assert_true(dun_slice_is(r.kafka.state, "failing") &&
+                dun_slice_starts(r.kafka.why, "no broker"));
+    assert_true(r.kafka.lag == 7 && r.kafka.topic_ids.value);
+    assert_true(r.kafka.reading.partitions == 4 && r.kafka.reading.failing == 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +127,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_report_is_json_of_bounded_size_whatever_a_broker_says,
                                         begin, end),
         cmocka_unit_test_setup_teardown(drops_are_counted_by_topic_and_reason, begin, end),
+        cmocka_unit_test_setup_teardown(other_peers_read_it_back, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
