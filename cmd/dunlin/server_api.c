@@ -35,8 +35,10 @@ static int classify_failure(struct server_api *a, bool changes)
 {
     const struct client_http_result *r = &a->http;
     bool is_unknown = changes && r->unknown;
-    const char *doubt =
-        is_unknown ? "outcome unknown: the request may have taken effect, or may still; " : "";
+    const char *doubt = "";
+    if (is_unknown)
+        doubt =
+            "outcome unknown: an attempt may have taken effect; repeat the command. Last attempt: ";
     if (r->e != DUN_OK)
         server_api_explain(a, "%sno server answered; %s", doubt, r->why);
     else if (r->status == 401)
@@ -44,7 +46,7 @@ static int classify_failure(struct server_api *a, bool changes)
             a, "%s%s needs an API key, or a different one: --api-key-file FILE or DUNLIN_API_KEY",
             doubt, r->url);
     else if (is_unknown && a->detail[0] != '\0')
-        server_api_explain(a, "%s%s says: %s", doubt, r->url, a->detail);
+        server_api_explain(a, "%s%s answers: %s", doubt, r->url, a->detail);
     else if (is_unknown)
         server_api_explain(a, "%s%s answers HTTP %d", doubt, r->url, r->status);
     if (is_unknown) return EXIT_UNKNOWN;
