@@ -1,5 +1,5 @@
 /* transport/hub/cursor/channel.c: the table of the channels that have subscribers at one worker.
- * The declarations are in hub.h. */
+ * The declarations are in channel.h. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/cache.h"

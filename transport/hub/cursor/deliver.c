@@ -1,4 +1,4 @@
-/* transport/hub/cursor/deliver.c: live delivery. The declarations are in hub.h.
+/* transport/hub/cursor/deliver.c: live delivery. The declarations are in channel.h.
  * The channel of a committed message is looked up once, and the message offered to each subscriber.
  * A cursor that cannot take it now falls behind, and reads it from the log later (catch_up.c). */
 #include "base/assert.h"

@@ -1,5 +1,5 @@
 /* transport/hub/cursor/pump.c: which cursor catches up next. Sessions take turns, and so do
- * the cursors of a session. The declarations are in hub.h. */
+ * the cursors of a session. The declarations are in channel.h. */
 #include "base/assert.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/order.h"

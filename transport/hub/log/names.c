@@ -1,4 +1,4 @@
-/* transport/hub/log/names.c: finds a channel or its namespace by name. The declarations are in hub.h. */
+/* transport/hub/log/names.c: finds a channel or its namespace by name. The declarations are in log.h. */
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 

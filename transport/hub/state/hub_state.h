@@ -1,5 +1,4 @@
-/* transport/hub/state/hub_state.h: the state of a hub (hub.h) and of its channels. Each part
- * of it names the file that keeps it. */
+/* transport/hub/state/hub_state.h: the state of a hub (hub.h), and of its channels. */
 #ifndef DUN_TRANSPORT_HUB_STATE_HUB_STATE_H
 #define DUN_TRANSPORT_HUB_STATE_HUB_STATE_H
 
