@@ -33,8 +33,10 @@ static struct absent_voter follow_voter(const struct core_absence *a, const stru
                                         const struct node_status *n)
 {
     uint64_t now_ms = n->now_ms;
+    /* The packets of a voter that has left are the last of its stop, or the first of its next start. */
+    bool is_overdue = a->had_contact && !is_same(m->cause, "left");
     struct absent_voter v = {
-        .missing = *m, .since_ms = now_ms, .overdue_ms = a->had_contact ? now_ms : 0};
+        .missing = *m, .since_ms = now_ms, .overdue_ms = is_overdue ? now_ms : 0};
     for (uint32_t i = 0; i < a->count; i++)
         if (is_same(a->at[i].missing.name, m->name)) v = a->at[i];
     if (!is_same(v.missing.cause, m->cause) && !v.has_other_key) v.since_ms = now_ms;
