@@ -68,7 +68,10 @@ struct hub_scoped_key {
 struct mqtt_options {
     const char *namespace;          /* the name of a tree; NULL: MQTT is off */
     const struct mqtt_users *users; /* NULL: there are none */
-    uint32_t session_expiry_max_s;
+    const char *events_topic;       /* NULL: there are no connection events */
+    struct mqtt_repeats *repeats;   /* shared by all workers; NULL: repeats go unnoticed */
+    uint32_t session_expiry_max_s, will_grace_s;
+    bool require_certificate, narrow_filters, drop_refused;
 };
 
 struct hub_options {

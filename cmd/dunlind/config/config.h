@@ -113,8 +113,11 @@ struct config_mqtt {
     char *tls_listen, *proxied; /* NULL = none */
     uint64_t session_expiry_max_ms;
     struct config_users users;
-    char *users_file, *password_file; /* NULL = none */
-    char *client_ca;                  /* a file; NULL = none */
+    char *users_file, *password_file;      /* NULL = none */
+    char *client_ca, *crl_file, *acl_file; /* files; NULL = none */
+    char *events_topic;                    /* NULL = none */
+    uint64_t will_grace_ms;
+    bool require_certificate, narrow_filters, drop_refused;
 };
 
 struct config {

@@ -95,6 +95,11 @@ struct mqtt_options config_mqtt(const struct config *c)
 {
     return (struct mqtt_options){.namespace = c->mqtt.namespace,
                                  .users = c->mqtt.users.table,
+                                 .events_topic = c->mqtt.events_topic,
+                                 .require_certificate = c->mqtt.require_certificate,
+                                 .narrow_filters = c->mqtt.narrow_filters,
+                                 .drop_refused = c->mqtt.drop_refused,
+                                 .will_grace_s = (uint32_t)((c->mqtt.will_grace_ms + 999) / 1000),
                                  .session_expiry_max_s =
                                      (uint32_t)((c->mqtt.session_expiry_max_ms + 999) / 1000)};
 }

@@ -394,6 +394,12 @@
     A PEM file of the authorities that sign the certificates of MQTT clients. It needs `mqtt.tls_listen`, and also applies
     to `mqtt.proxy_protocol`. A certificate's common name, or else its first DNS name, is the user, who needs no password
     in `mqtt.users`. A certificate that does not verify fails the handshake. A client without one logs in as usual.
+- key: mqtt.crl_file
+  meaning: >-
+    A PEM file of revocation lists from the authorities in `mqtt.client_ca`. It [locks out](../build/mqtt.md#lock-a-device-out)
+    the clients whose certificates it lists.
+- key: mqtt.require_certificate
+  meaning: Admits only clients with a certificate of `mqtt.client_ca`, on every transport.
 - key: mqtt.users
   meaning: >-
     A map from user names to their logins. Each user has one of `password`, `password_file` and `password_hash`. A hash
@@ -408,6 +414,23 @@
   meaning: >-
     A file of up to 64 MiB with further users, as `mosquitto_passwd` writes it. To give such a user an `acl`, list the
     user in `mqtt.users` without a password.
+- key: mqtt.acl_file
+  meaning: >-
+    A file of [rights](../build/mqtt.md#logins-and-rights) in the form of Mosquitto's `acl_file`. It implies `mqtt.narrow_filters`.
+- key: mqtt.narrow_filters
+  meaning: Grants a filter that is wider than the client's rights, and delivers only the topics that the client may read.
+- key: mqtt.drop_refused
+  meaning: >-
+    Acknowledges and drops a [refused publish](../build/mqtt.md#refusals) that a client of MQTT 3.1 or 3.1.1 repeats in
+    another connection, if the refusal is permanent. Otherwise each repeat closes the connection again.
+- key: mqtt.will_grace
+  meaning: >-
+    How long a [will waits](../build/mqtt.md#what-survives-what) for its client to return, if the peer itself has ended
+    the connection. It needs format level 3.
+- key: mqtt.events_topic
+  meaning: >-
+    The topic for [connection events](../build/mqtt.md#connection-events), such as `$SYS/connections`. It needs format
+    level 3.
 - key: mqtt.session_expiry_max
   default: '`7d`'
   meaning: >-
