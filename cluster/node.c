@@ -245,6 +245,7 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
         contact_note_other_version(&n->peers, from);
     if (!admitted) return e;
     n->service.heard_ms = ev->now_ms;
+    swim_note_packet(n->peers.swim, ev->now_ms, from, ev->packet.from_boot);
     if (ev->packet.plane == NODE_REPLICATION) {
         if (edge_is_packet(bytes) && strcmp(from, n->local.name) == 0) return DUN_E_DENIED;
         if (edge_is_packet(bytes)) return node_edge_packet(n, from, ev->packet.from_boot, bytes);

@@ -223,19 +223,28 @@ static void move_tick(struct node *n)
     }
 }
 
-static bool peer_is_alive(const void *swim, const char *name, uint64_t boot)
+static bool peer_is_alive(const void *node, const char *name, uint64_t boot)
 {
+    const struct node *n = node;
     struct swim_member m;
-    return swim_find(swim, name, &m) && gossip_is_live(&m) && m.boot == boot;
+    return swim_find(n->peers.swim, name, &m) && gossip_is_live(&m) && m.boot == boot;
+}
+
+static uint64_t peer_silence_ms(const void *node, const char *name, uint64_t boot)
+{
+    const struct node *n = node;
+    return swim_silence_ms(n->peers.swim, node_now_ms(n), name, boot);
 }
 
 /* Returns the operation that the sessions of @group need next, or NULL. */
 static struct dun_blob *clean_sessions(struct node *n, uint32_t group, uint64_t clock_ms)
 {
+    bool has_leaves = format_is_allowed(FORMAT_WINDOWS, groups_level(&n->groups));
     const struct sessions_judge judge = {.is_alive = peer_is_alive,
-                                         .ctx = n->peers.swim,
+                                         .ctx = n,
                                          .now_ms = groups_stamp(&n->groups),
-                                         .clock_ms = clock_ms};
+                                         .clock_ms = clock_ms,
+                                         .silence_ms = has_leaves ? peer_silence_ms : NULL};
     struct dun_buf *op = local_scratch(&n->local);
     /* A primary that is cut off takes all others for dead. */
     if (!n->peers.hears_majority || !store_sessions_clean(n->local.config.store, group, &judge, op))

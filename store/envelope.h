@@ -12,18 +12,38 @@ static inline struct dun_slice store_tags_text(struct dun_slice tags)
     return tags.len == 0 ? tags : dun_slice_take(&tags, '\0');
 }
 
-static inline struct dun_slice store_msg_envelope(const struct store_msg *m)
-{
-    struct dun_slice rest = store_msg_tags(m);
-    (void)dun_slice_take(&rest, '\0');
-    return rest;
-}
+/* An envelope begins with these flags and its QoS, and then has a hash of its publisher. */
+enum { STORE_ENVELOPE_QOS = 3, STORE_ENVELOPE_WILL = 16, STORE_ENVELOPE_HEAD = 9 };
 
-/* Returns false for a message with QoS 0, which is owed to nobody. An envelope's lowest two bits are its QoS. */
-static inline bool store_tags_are_reliable(struct dun_slice tags)
+static inline struct dun_slice store_tags_envelope(struct dun_slice tags)
 {
     if (tags.len != 0) (void)dun_slice_take(&tags, '\0');
-    return tags.len == 0 || (tags.data[0] & 3) != 0;
+    return tags;
+}
+
+static inline struct dun_slice store_msg_envelope(const struct store_msg *m)
+{
+    return store_tags_envelope(store_msg_tags(m));
+}
+
+/* Returns false for a message with QoS 0, which is owed to nobody. */
+static inline bool store_tags_are_reliable(struct dun_slice tags)
+{
+    struct dun_slice envelope = store_tags_envelope(tags);
+    return envelope.len == 0 || (envelope.data[0] & STORE_ENVELOPE_QOS) != 0;
+}
+
+static inline bool store_tags_are_will(struct dun_slice tags)
+{
+    struct dun_slice envelope = store_tags_envelope(tags);
+    return envelope.len != 0 && (envelope.data[0] & STORE_ENVELOPE_WILL) != 0;
+}
+
+static inline bool store_tags_share_publisher(struct dun_slice tags, struct dun_slice other_tags)
+{
+    struct dun_slice a = store_tags_envelope(tags), b = store_tags_envelope(other_tags);
+    return a.len >= STORE_ENVELOPE_HEAD && b.len >= STORE_ENVELOPE_HEAD &&
+           memcmp(a.data + 1, b.data + 1, STORE_ENVELOPE_HEAD - 1) == 0;
 }
 
 /* The time after which MQTT no longer delivers @m. transport/protocol/mqtt/message.h has the format. */

@@ -326,6 +326,12 @@ static void apply_commands(struct store *s, struct store_group *g, const struct 
         dun_err e = store_op_decode(mp_read_bytes(&r, DUN_OP_MAX), &derived);
         DUN_ASSERT(e == DUN_OK);
         struct publisher by = {&op->publish.options, mp_read_bytes(&r, UINT16_MAX), true};
+        uint64_t since_ms = mp_read_uint(&r);
+        struct dun_slice name = derived.publish.channel;
+        if (since_ms != 0 &&
+            !sessions_spare_value(g, store_group_find(g, store_name_hash(s, name), name), &derived,
+                                  by.user, since_ms))
+            continue;
         publish_to_log(s, g, &derived, NULL, &by, &result);
         if (result.msg == NULL) continue;
         if (s->derived_count == s->derived_cap) {

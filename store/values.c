@@ -142,6 +142,12 @@ struct store_msg *store_value_shown(const struct store_group *g, const struct st
                : m;
 }
 
+const struct dun_blob *store_value_user_of(const struct store_values *t,
+                                           const struct store_channel *c)
+{
+    return store_value_user(find_value(t, c));
+}
+
 uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c)
 {
     return c->valued ? cost_of_value(find_value(t, c)) : 0;

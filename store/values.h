@@ -47,6 +47,9 @@ struct store_msg *store_value_of(const struct store_values *t, const struct stor
 /* As store_value_of(), for readers. An MQTT message may expire before the lifetime of its lane ends, because
  * that one is rounded up. It is hidden from then on, but operations still see it. */
 struct store_msg *store_value_shown(const struct store_group *g, const struct store_channel *c);
+/* As store_value_user(), for the value that @c must have. */
+const struct dun_blob *store_value_user_of(const struct store_values *t,
+                                           const struct store_channel *c);
 uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c);
 /* Depends on no local detail, because all peers must agree on whether a value grows. */
 uint64_t store_value_cost(size_t name_bytes, size_t payload_bytes);

@@ -141,7 +141,9 @@ static void step_begin(struct swim *s, uint64_t now_ms)
         swim_probe_shift(s, now_ms - s->deadline_ms);
     s->started = true;
     s->now_ms = now_ms;
-    if (first) swim_join_start(s);
+    if (!first) return;
+    s->start_ms = now_ms;
+    swim_join_start(s);
 }
 
 static void step_end(struct swim *s, const struct swim_out **out)
@@ -347,6 +349,25 @@ bool swim_find(const struct swim *s, const char *name, struct swim_member *out)
     if (n == NULL) return false;
     *out = swim_view(s, n);
     return true;
+}
+
+void swim_note_packet(struct swim *s, uint64_t now_ms, const char *from, uint64_t from_boot)
+{
+    struct swim_node *n = swim_member_get(s, dun_slice_str(from));
+    if (n != NULL && n->claim.boot == from_boot) n->heard_ms = now_ms;
+}
+
+uint64_t swim_silence_ms(const struct swim *s, uint64_t now_ms, const char *name, uint64_t boot)
+{
+    /* Of an earlier death, the other members would have drawn the consequences by then. */
+    enum { BEFORE_START_MS = 15000 };
+    const struct swim_node *n = swim_member_get(s, dun_slice_str(name));
+    if (n == s->self && boot == n->claim.boot) return 0;
+    uint64_t heard_ms = n == NULL ? 0 : boot == n->claim.boot ? n->heard_ms : n->earlier_heard_ms;
+    if (heard_ms != 0) return now_ms - heard_ms;
+    uint64_t known_ms = now_ms - s->start_ms;
+    return (known_ms < s->config.dead_reclaim_ms ? known_ms : s->config.dead_reclaim_ms) +
+           BEFORE_START_MS;
 }
 
 bool swim_joined(const struct swim *s)

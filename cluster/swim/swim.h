@@ -202,6 +202,10 @@ struct swim_member swim_member_at(const struct swim *s, uint32_t i);
 uint64_t swim_changes(const struct swim *s);
 /* false: not known; *out untouched. */
 bool swim_find(const struct swim *s, const char *name, struct swim_member *out);
+/* Any packet is a sign of life, also one of another protocol. This changes no member's state. */
+void swim_note_packet(struct swim *s, uint64_t now_ms, const char *from, uint64_t from_boot);
+/* Returns how long ago that boot last showed a sign of life, or a generous guess if it never has. */
+uint64_t swim_silence_ms(const struct swim *s, uint64_t now_ms, const char *name, uint64_t boot);
 
 /* Our name is settled: we are a member, or alone by configuration. Before that nothing but SWIM's
  * own packets may be sent, since a living peer may have the name. */

@@ -100,7 +100,9 @@ struct swim_node {
     uint8_t meta[DUN_META_MAX];
     uint32_t meta_len;
     struct swim_claim claim;
-    uint64_t changed_ms;             /* of the last change of state */
+    uint64_t changed_ms; /* of the last change of state */
+    /* The last signs of life of its present boot, and of the one before; 0: there was none. */
+    uint64_t heard_ms, earlier_heard_ms;
     uint32_t tx_left;                /* piggybacks still allowed; see swim_gossip.c */
     uint32_t push_left;              /* how many of these justify a packet of their own */
     struct swim_suspicion suspicion; /* while SUSPECT */
@@ -199,7 +201,8 @@ struct swim {
     struct swim_config config; /* defaults filled in; its pointers are not used */
     struct dun_log log;
     struct dun_prng prng;
-    bool started; /* now_ms is set */
+    bool started; /* now_ms and start_ms are set */
+    uint64_t start_ms;
     uint64_t now_ms;
     uint64_t deadline_ms;
 

@@ -130,6 +130,10 @@ static void claim_set(struct swim *s, struct swim_node *n, const struct swim_cla
     if (!swim_up(n->claim.state) && swim_up(c->state)) s->live_count++;
     if (swim_up(n->claim.state) != swim_up(c->state)) s->rings_valid = false;
     if (n->claim.state != c->state) n->changed_ms = s->now_ms;
+    if (n->claim.boot != c->boot) {
+        n->earlier_heard_ms = n->heard_ms;
+        n->heard_ms = s->now_ms;
+    }
     n->claim = *c;
     s->changes++;
 }

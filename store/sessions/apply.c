@@ -2,7 +2,10 @@
 #include "store/sessions/apply.h"
 
 #include "base/name.h"
+#include "store/deletion.h"
+#include "store/envelope.h"
 #include "store/pattern.h"
+#include "store/sessions/events.h"
 #include "store/sessions/list.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/subs.h"
@@ -43,54 +46,87 @@ static bool is_persistent(const struct session_record *r)
 
 static void end_session(struct session_run *run, struct session_record *r)
 {
-    session_publish_will(run, r);
+    session_publish_will(run, r, r->state != NULL ? r->state->will_since_ms : 0);
     session_remove(run->table, r);
 }
 
-/* Does what is due for @r, which has no connection. Returns NULL if its session has ended. */
+/* Returns true if @r, which has no connection, has lost it at least @seconds ago. */
+static bool has_waited(const struct session_run *run, const struct session_record *r,
+                       uint32_t seconds)
+{
+    return run->clock_ms >= r->state->left_ms + seconds * 1000ULL;
+}
+
+/* Does what is due for @r, which has no connection. Returns NULL if its record is gone. */
 static struct session_record *follow_clock(struct session_run *run, struct session_record *r)
 {
     const struct session_state *s = r->state;
-    if (run->clock_ms >= s->left_ms + s->expiry_s * 1000ULL) {
-        end_session(run, r);
+    if (has_waited(run, r, session_will_wait_s(s))) session_publish_will(run, r, s->will_since_ms);
+    if (r->will == NULL && has_waited(run, r, s->expiry_s)) {
+        session_remove(run->table, r);
         return NULL;
     }
-    if (run->clock_ms >= s->left_ms + s->will_delay_s * 1000ULL) session_publish_will(run, r);
     session_schedule(run->table, r);
     return r;
 }
 
-/* The client may have got the messages up to @sent_to. Returns as follow_clock(). */
-static struct session_record *end_connection(struct session_run *run, struct session_record *r,
-                                             uint64_t sent_to)
+/* Returns for how long the will of @r may wait for its client. A waiting will is not exempt, so it needs room. */
+static uint32_t grant_grace(const struct session_run *run, const struct session_record *r,
+                            const struct session_entry *e)
 {
-    if (!is_persistent(r)) {
-        end_session(run, r);
+    struct session_key key = session_key_of(r);
+    if (r->will == NULL || e->delay_s == 0) return 0;
+    uint64_t bytes = session_will_cost(dun_blob_text(r->will)) +
+                     (is_persistent(r) ? 0 : session_record_cost(key) + SESSION_STATE_COST);
+    return session_may_grow(run, key.user, STORE_GROWTH_DELAYED_WILL, bytes) ? (uint32_t)e->delay_s
+                                                                             : 0;
+}
+
+/* Ends the connection of @r as the LEAVE @e says. Returns as follow_clock(). */
+static struct session_record *end_connection(struct session_run *run, struct session_record *r,
+                                             const struct session_entry *e)
+{
+    uint32_t grace_s = grant_grace(run, r, e);
+    uint64_t since_ms = e->ago_ms < run->clock_ms ? run->clock_ms - e->ago_ms : 1;
+    if (e->ago_ms == 0 || r->will == NULL) since_ms = 0;
+    if (rules_end_has_event(e->reason == SESSION_END_TAKEN_OVER))
+        session_announce_end(run, r, (enum session_reason)e->reason);
+    if (!is_persistent(r) && grace_s == 0) {
+        session_publish_will(run, r, since_ms);
+        session_remove(run->table, r);
         return NULL;
     }
+    struct session_state *s = session_state_of(run->table, r);
+    if (s->expiry_s == 0) session_state_clear(&run->table->states, s);
     session_leave_owner(run->table, r);
-    session_state_leave_slots(&run->table->states, r->state);
-    if (sent_to > run->head) sent_to = run->head;
-    if (sent_to > r->state->sent_to) r->state->sent_to = sent_to;
-    r->state->left_ms = run->clock_ms;
+    session_state_leave_slots(&run->table->states, s);
+    uint64_t sent_to = e->sent_to < run->head ? e->sent_to : run->head;
+    if (sent_to > s->sent_to) s->sent_to = sent_to;
+    s->left_ms = run->clock_ms;
+    s->left_reason = session_has_level_3(run) ? (uint8_t)e->reason : 0;
+    s->will_grace_s = grace_s;
+    s->will_since_ms = since_ms;
     return follow_clock(run, r);
 }
 
-static void detach(struct session_run *run, const struct session_entry *e)
+static dun_err detach(struct session_run *run, const struct session_entry *e)
 {
     struct session_record *r = session_of_conn(run->table, e->conn);
-    if (r == NULL || r->owner == NULL) return;
+    if (e->reason >= SESSION_REASONS || e->delay_s > UINT32_MAX) return DUN_E_MALFORMED;
+    if (r == NULL || r->owner == NULL) return DUN_OK;
     if ((e->flags & SESSION_WITH_WILL) == 0) session_set_will(run->table, r, dun_slice("", 0));
     if ((e->flags & SESSION_NEW_EXPIRY) != 0 && is_persistent(r))
         r->state->expiry_s = (uint32_t)e->expiry_s;
-    (void)end_connection(run, r, e->sent_to);
+    (void)end_connection(run, r, e);
+    return DUN_OK;
 }
 
 /* Returns as follow_clock(). */
 static struct session_record *take_over(struct session_run *run, struct session_record *r)
 {
+    const struct session_entry end = {.sent_to = run->head, .reason = SESSION_END_TAKEN_OVER};
     session_notify(run, r, (struct session_entry){.type = SESSION_TAKEN_OVER});
-    if (rules_takeover_ends_connection()) return end_connection(run, r, run->head);
+    if (rules_takeover_ends_connection()) return end_connection(run, r, &end);
     dun_map_remove(&run->table->by_key, &r->by_key);
     dun_map_insert(&run->table->by_key, &r->by_key, r->by_conn.hash);
     return NULL;
@@ -102,6 +138,7 @@ static dun_err remove_session(struct session_run *run, const struct session_entr
     struct session_record *r = session_find(run->table, key);
     if (r == NULL) return DUN_OK;
     if (r->owner != NULL) session_notify(run, r, (struct session_entry){.type = SESSION_REMOVED});
+    session_announce_end(run, r, SESSION_END_OPERATOR);
     end_session(run, r);
     run->result = SESSION_FOUND;
     return DUN_OK;
@@ -191,6 +228,20 @@ static uint64_t attach_obstacle(const struct session_run *run, const struct sess
     return r->owner != NULL || rules_attach_spares_session(ends_session) ? last : 0;
 }
 
+/* Ends what the ATTACH @e ends of its client's earlier session @r. Returns NULL unless that goes on. */
+static struct session_record *make_way(struct session_run *run, struct session_record *r,
+                                       const struct session_entry *e)
+{
+    bool cancels = r->owner != NULL
+                       ? (e->flags & SESSION_CANCELS_WILL) != 0
+                       : r->state->will_grace_s != 0 && !has_waited(run, r, r->state->will_grace_s);
+    if (rules_return_cancels_will(cancels)) session_set_will(run->table, r, dun_slice("", 0));
+    r = r->owner != NULL ? take_over(run, r) : follow_clock(run, r);
+    if (r == NULL || (e->flags & SESSION_CLEAN) == 0) return r;
+    end_session(run, r);
+    return NULL;
+}
+
 static dun_err attach(struct session_run *run, const struct session_entry *e)
 {
     struct session_table *t = run->table;
@@ -208,23 +259,22 @@ static dun_err attach(struct session_run *run, const struct session_entry *e)
         run->result = obstacle;
         return DUN_OK;
     }
-    if (r != NULL) r = r->owner != NULL ? take_over(run, r) : follow_clock(run, r);
-    if (r != NULL && (e->flags & SESSION_CLEAN) != 0) {
-        end_session(run, r);
-        r = NULL;
-    }
+    if (r != NULL) r = make_way(run, r, e);
     if (r == NULL)
         r = session_add(t, key, conn);
     else
         session_set_conn(t, r, conn);
     (void)session_set_owner(t, r, e->worker, run->fence->boot, e->peer);
     session_set_will(t, r, e->will); /* this cancels one that is delayed */
+    if (run->events.len != 0) session_set_events(r, run->events);
+    session_announce_beginning(run, r);
     if (r->state != NULL) resume(run, r);
     if (r->state == NULL && e->expiry_s == 0) return DUN_OK;
     struct session_state *s = session_state_of(t, r);
     s->epoch = run->epoch;
     s->expiry_s = (uint32_t)e->expiry_s;
     s->will_delay_s = delay_s;
+    s->will_since_ms = s->will_grace_s = 0;
     return DUN_OK;
 }
 
@@ -252,7 +302,11 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
     switch (e->type) {
     case SESSION_ATTACH:
     case SESSION_REPLACE: return attach(run, e);
-    case SESSION_DETACH: detach(run, e); return DUN_OK;
+    case SESSION_DETACH:
+    case SESSION_LEAVE: return detach(run, e);
+    case SESSION_ANNOUNCE:
+        run->events = e->filter;
+        return session_events_are_valid(run->root, e->filter) ? DUN_OK : DUN_E_MALFORMED;
     case SESSION_RETIRE: retire(run, e->worker); return DUN_OK;
     case SESSION_REMOVE: return remove_session(run, e);
     case SESSION_PRUNE: session_prune(run, e); return DUN_OK;
@@ -307,4 +361,23 @@ void sessions_apply(struct store_group *g, const struct store_op *op, struct sto
     /* A request that is recorded without a position counts as refused. */
     out->seq = out->err != DUN_OK ? 0 : run.result;
     out->epoch = out->err == DUN_OK ? g->epoch : 0;
+}
+
+bool sessions_spare_value(const struct store_group *g, const struct store_channel *c,
+                          struct store_op *will, struct dun_slice user, uint64_t since_ms)
+{
+    const struct store_msg *value = c != NULL ? store_value_of(&g->values, c) : NULL;
+    bool deletes = store_tags_delete(will->publish.tags);
+    if (value == NULL || !(will->publish.options.keep || deletes) ||
+        !rules_will_spares_value(value->time_ms > since_ms))
+        return true;
+    /* The time of the death is only an estimate, but the connection's own value surely precedes it. */
+    struct dun_slice tags = store_msg_tags(value);
+    if (store_tags_share_publisher(tags, will->publish.tags)) return true;
+    const struct dun_blob *writer = store_value_user_of(&g->values, c);
+    bool has_returned =
+        writer != NULL && dun_slice_eq(dun_blob_text(writer), user) && !store_tags_are_will(tags);
+    will->publish.options.keep = false;
+    will->publish.options.value_ttl_ms = 0;
+    return !deletes && !has_returned;
 }

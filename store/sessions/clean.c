@@ -8,7 +8,7 @@
 
 enum {
     BREAK_MS = 2500, /* after such a break between two calls, the grace begins again */
-    /* One operation ends so many connections, or fewer if their wills have so many bytes. */
+    /* One operation ends so many connections, or fewer if their wills and events have so many bytes. */
     ENDS_MAX = 256,
     WILL_BYTES_MAX = 256 << 10
 };
@@ -31,20 +31,25 @@ static const struct session_owner *find_gone(struct session_table *t,
 
 /* Returns one of the records that the commands name. */
 static const struct session_record *end_connections(const struct session_owner *o,
+                                                    const struct sessions_judge *j,
                                                     struct dun_buf *commands)
 {
+    struct session_entry end = {
+        .type = SESSION_DETACH, .flags = SESSION_WITH_WILL, .sent_to = UINT64_MAX};
+    if (j->silence_ms != NULL) {
+        end.type = SESSION_LEAVE;
+        end.reason = SESSION_END_PEER_DIED;
+        end.ago_ms = j->silence_ms(j->ctx, o->peer, o->boot);
+    }
     const struct session_record *last = NULL;
     size_t count = 0, bytes = 0;
     session_entry_write(commands,
                         &(struct session_entry){.type = SESSION_RETIRE, .worker = o->worker});
     DUN_LIST_EACH (r, &o->records, const struct session_record, in_owner) {
-        struct session_entry end = {.type = SESSION_DETACH,
-                                    .conn = r->by_conn.hash,
-                                    .flags = SESSION_WITH_WILL,
-                                    .sent_to = UINT64_MAX};
+        end.conn = r->by_conn.hash;
         session_entry_write(commands, &end);
         last = r;
-        bytes += dun_blob_text(r->will).len;
+        bytes += dun_blob_text(r->will).len + (r->has_events ? r->user_len + r->client_len : 0U);
         if (++count == ENDS_MAX || bytes >= WILL_BYTES_MAX) break;
     }
     return last;
@@ -80,7 +85,7 @@ bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions
     struct dun_buf commands = {0};
     const struct session_owner *gone = find_gone(t, judge);
     const struct session_record *named = gone != NULL
-                                             ? end_connections(gone, &commands)
+                                             ? end_connections(gone, judge, &commands)
                                              : name_due(&t->states, judge->clock_ms, &commands);
     if (named == NULL) return false;
 

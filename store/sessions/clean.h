@@ -16,6 +16,8 @@ struct sessions_judge {
     const void *ctx;
     uint64_t now_ms;   /* monotonic, and not 0 */
     uint64_t clock_ms; /* the time that the group's next operation would get */
+    /* Returns how long ago that boot last showed a sign of life. NULL: the cluster lacks FORMAT_WINDOWS. */
+    uint64_t (*silence_ms)(const void *ctx, const char *peer, uint64_t boot);
 };
 
 /* Appends an operation to the empty @op, or returns false if nothing is due. Call it at least once a second

@@ -42,6 +42,10 @@ static const struct fields {
     [SESSION_BUSY] = {{AT(conn), AT(id), AT(options)}, {0}},
     [SESSION_REPLACE] = {{AT(worker), AT(flags), AT(expiry_s), AT(delay_s), AT(conn)},
                          {AT(peer), AT(user), AT(client), AT(will)}},
+    [SESSION_LEAVE] = {{AT(conn), AT(flags), AT(expiry_s), AT(sent_to), AT(reason), AT(delay_s),
+                        AT(ago_ms)},
+                       {0}},
+    [SESSION_ANNOUNCE] = {{0}, {AT(filter)}},
 };
 #undef AT
 

@@ -58,7 +58,27 @@ enum session_entry_type {
     SESSION_ADOPTED, /* a notice: the slot's holder is to send `window`, which another member has left */
     SESSION_BUSY, /* the member `id` has changed `options` times; while that is odd, it wants no slots */
     SESSION_REPLACE, /* as ATTACH, if the session's last connection is `conn`; see apply.h */
+    /* As DETACH, for `reason`. With `delay_s`, the will waits so long for the client to return. Unless
+     * `ago_ms` is 0, the connection may have ended so long ago, and its will spares newer values. */
+    SESSION_LEAVE,
+    SESSION_ANNOUNCE, /* the operation's next ATTACH or REPLACE has events in the channel `filter` */
     SESSION_ENTRY_TYPES
+};
+
+/* Why a connection has ended. The numbers are in logs and files, and events.c has the words. */
+enum session_reason {
+    SESSION_END_UNKNOWN,
+    SESSION_END_DISCONNECT,
+    SESSION_END_CONNECTION_LOST,
+    SESSION_END_KEEP_ALIVE,
+    SESSION_END_TAKEN_OVER,
+    SESSION_END_OPERATOR,
+    SESSION_END_REFUSED,
+    SESSION_END_LOGIN_EXPIRED,
+    SESSION_END_PEER_STOPPED,
+    SESSION_END_PEER_UNAVAILABLE,
+    SESSION_END_PEER_DIED,
+    SESSION_REASONS
 };
 
 enum session_flag {
@@ -69,14 +89,16 @@ enum session_flag {
         1 << 3,                 /* SUBSCRIBE, SAVE: retained messages are yet to be acknowledged */
     SESSION_RETURNS = 1 << 4,   /* SAVE_SLOT: its holder gives it back */
     SESSION_NEW_EPOCH = 1 << 5, /* RESUMED: messages may be lost since its last connection began */
-    SESSION_IF_FREE = 1 << 6    /* ATTACH: it takes over no connection; see (4) of apply.h */
+    SESSION_IF_FREE = 1 << 6,   /* ATTACH: it takes over no connection; see (4) of apply.h */
+    SESSION_CANCELS_WILL =
+        1 << 7 /* ATTACH: a takeover drops the old will; it needs FORMAT_WINDOWS */
 };
 
 /* The fields mean the same as those of state.h. */
 struct session_entry {
     enum session_entry_type type;
     uint64_t conn, worker; /* random ids, never 0 */
-    uint64_t flags, expiry_s, delay_s;
+    uint64_t flags, expiry_s, delay_s, reason, ago_ms;
     uint64_t id, options, identifier, slot, lease;
     uint64_t seq, sent_to; /* offsets; the store lowers them to the tree's head */
     struct dun_slice peer, user, client, filter;

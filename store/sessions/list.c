@@ -4,7 +4,7 @@
 #include "store/sessions/list.h"
 
 #include "store/group.h"
-#include "store/sessions/run.h"
+#include "store/sessions/events.h"
 
 static uint64_t reverse_bits(uint64_t v)
 {
@@ -80,6 +80,9 @@ static bool visit_record(const struct store_group *g, const struct session_recor
                              .record = r};
     if (r->state != NULL) {
         v.offline_ms = offline_ms(r->state, store_group_now(g));
+        v.left_ms = r->state->left_ms;
+        if (r->state->left_reason != SESSION_END_UNKNOWN)
+            v.left_reason = session_reason_text(r->state->left_reason);
         v.expiry_s = r->state->expiry_s;
         v.filter_count = r->state->sub_count;
         for (uint32_t i = 0; i < v.filter_count; i++)
@@ -161,7 +164,7 @@ void session_prune(struct session_run *run, const struct session_entry *e)
         count++;
         bytes += dun_blob_text(r->will).len + r->state->sub_bytes;
         if (is_dry_run) continue;
-        session_publish_will(run, r);
+        session_publish_will(run, r, r->state->will_since_ms);
         session_remove(run->table, r);
     }
     run->result = next + count + 1;

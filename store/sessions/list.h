@@ -23,9 +23,11 @@ struct session_list {
 /* All of it is borrowed from the table. */
 struct session_view {
     struct dun_slice user, client;
-    const char *peer;    /* NULL: it has no connection */
-    uint64_t offline_ms; /* by the group's clock, if it has no connection */
-    uint32_t expiry_s;   /* 0: it ends with its connection */
+    const char *peer;        /* NULL: it has no connection */
+    uint64_t offline_ms;     /* by the group's clock, if it has no connection */
+    uint64_t left_ms;        /* by that clock, when its last connection ended; 0: none has */
+    const char *left_reason; /* why that one ended; NULL: it is unknown */
+    uint32_t expiry_s;       /* 0: it ends with its connection */
     uint32_t filter_count;
     uint64_t owed;      /* messages that wait for it or its shares, once for each filter */
     uint64_t behind_ms; /* the age of the oldest of them */

@@ -22,6 +22,10 @@
     X(GHOSTS_STAY, ghosts_stay, "a connection from before a restore keeps its slots")          \
     X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")               \
     X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")                  \
+    X(SILENT_TAKEOVER, silent_takeover, "a client is connected twice in a row")                \
+    X(STREAM_DROPS_EVENTS, stream_drops_events, "a snapshot forgets who has events")           \
+    X(BLIND_WILL, blind_will, "a dead peer's will replaces a newer value")                     \
+    X(WILL_OUTLASTS_RETURN, will_outlasts_return, "a held will is published at the return")    \
     X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values")        \
     X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
 
@@ -123,6 +127,29 @@ static inline bool rules_state_limit_is_for_all(bool is_hard)
 static inline bool rules_user_may_grow(bool is_small_enough)
 {
     return is_small_enough || DUN_MUTATE(MUTATION_GREEDY_USER);
+}
+
+/* The old connection's own peer would report its end after the beginning of the new one, or never. */
+static inline bool rules_end_has_event(bool is_takeover)
+{
+    return !is_takeover || !DUN_MUTATE(MUTATION_SILENT_TAKEOVER);
+}
+
+static inline bool rules_snapshot_has_events(bool has_events)
+{
+    return has_events && !DUN_MUTATE(MUTATION_STREAM_DROPS_EVENTS);
+}
+
+/* A device may have returned under another client id, which takes over nothing. */
+static inline bool rules_will_spares_value(bool is_newer)
+{
+    return is_newer && !DUN_MUTATE(MUTATION_BLIND_WILL);
+}
+
+/* A clean start ends the earlier session, which would otherwise publish its will. */
+static inline bool rules_return_cancels_will(bool is_in_grace)
+{
+    return is_in_grace && !DUN_MUTATE(MUTATION_WILL_OUTLASTS_RETURN);
 }
 
 static inline bool rules_snapshot_has_users(void)

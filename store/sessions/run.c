@@ -3,17 +3,27 @@
 
 enum { NOTICES_BYTES = 32 << 10 };
 
-void session_flush_notices(struct session_run *run)
+static void add_publish(struct session_run *run, struct dun_slice op, struct dun_slice user,
+                        uint64_t since_ms)
+{
+    mp_write_bytes(run->publishes, op);
+    mp_write_bytes(run->publishes, user);
+    mp_write_uint(run->publishes, since_ms);
+}
+
+void session_publish(struct session_run *run, struct dun_slice channel, struct dun_slice data)
 {
     struct dun_buf bytes = {0};
-    if (run->notices.len == 0) return;
-    struct store_op op = {.type = STORE_OP_PUBLISH,
-                          .publish = {.channel = dun_slice(run->channel, run->channel_len),
-                                      .data = dun_buf_view(&run->notices)}};
+    struct store_op op = {.type = STORE_OP_PUBLISH, .publish = {.channel = channel, .data = data}};
     store_op_encode(&op, &bytes);
-    mp_write_bytes(run->publishes, dun_buf_view(&bytes));
-    mp_write_bytes(run->publishes, dun_slice("", 0));
+    add_publish(run, dun_buf_view(&bytes), dun_slice("", 0), 0);
     dun_buf_deinit(&bytes);
+}
+
+void session_flush_notices(struct session_run *run)
+{
+    if (run->notices.len == 0) return;
+    session_publish(run, dun_slice(run->channel, run->channel_len), dun_buf_view(&run->notices));
     dun_buf_deinit(&run->notices);
 }
 
@@ -31,10 +41,9 @@ void session_notify(struct session_run *run, const struct session_record *r,
     session_entry_write(&run->notices, &notice);
 }
 
-void session_publish_will(struct session_run *run, struct session_record *r)
+void session_publish_will(struct session_run *run, struct session_record *r, uint64_t since_ms)
 {
     if (r->will == NULL) return;
-    mp_write_bytes(run->publishes, dun_blob_slice(r->will));
-    mp_write_bytes(run->publishes, session_key_of(r).user);
+    add_publish(run, dun_blob_slice(r->will), session_key_of(r).user, since_ms);
     session_set_will(run->table, r, dun_slice("", 0));
 }

@@ -1,4 +1,4 @@
-/* store/sessions/run.h: one operation with commands, and the wills and notices that it publishes. */
+/* store/sessions/run.h: one operation with commands, and the wills, events and notices that it publishes. */
 #ifndef DUN_STORE_SESSIONS_RUN_H
 #define DUN_STORE_SESSIONS_RUN_H
 
@@ -15,6 +15,7 @@ struct session_run {
     uint64_t result;                /* SESSION_DONE, or what a command has made of it */
     bool judged, refused;           /* its new subscriptions, which have room either all or none */
     struct dun_buf *publishes;      /* see sessions_apply() */
+    struct dun_slice events;        /* of its last ANNOUNCE, or empty */
     /* Notices to one worker gather here, so that they take few messages. */
     struct dun_buf notices;
     char channel[DUN_CHANNEL_MAX];
@@ -48,6 +49,9 @@ static inline bool session_may_add_deliveries(const struct session_run *run,
 void session_notify(struct session_run *run, const struct session_record *r,
                     struct session_entry notice);
 void session_flush_notices(struct session_run *run);
-void session_publish_will(struct session_run *run, struct session_record *r); /* if it has one */
+/* Publishes @data to @channel, for no user. */
+void session_publish(struct session_run *run, struct dun_slice channel, struct dun_slice data);
+/* Does nothing if @r has no will. Unless @since_ms is 0, the will spares values from after that time. */
+void session_publish_will(struct session_run *run, struct session_record *r, uint64_t since_ms);
 
 #endif

@@ -1,5 +1,5 @@
-/* store/sessions/state.h: what a session has besides its record, if it outlives its connection or is in a
- * share. Only the files of store/ may include this.
+/* store/sessions/state.h: what a session has besides its record, if it or its will outlives its connection,
+ * or if it is in a share. Only the files of store/ may include this.
  * (1) Its subscriptions are in the order of their ids.
  * (2) A share has at least one member, and only a member that is connected holds a slot. The connected
  *     members come first in its list, so absent ones cost no work.
@@ -81,9 +81,13 @@ struct session_state {
     uint64_t epoch;                /* the tree's, when its last connection began */
     uint64_t sent_to;              /* its client may have got the messages up to this offset */
     uint64_t left_ms;              /* the group's clock, when its last connection ended */
+    uint64_t will_since_ms;        /* not 0: its waiting will spares values from after this time */
     struct dun_min_node due;       /* see (3) */
     uint32_t expiry_s, will_delay_s;
+    uint32_t
+        will_grace_s; /* its will waits at least so long after `left_ms`, even beyond the expiry */
     uint32_t sub_count, sub_cap, sub_bytes; /* the last by session_sub_bytes() */
+    uint8_t left_reason;                    /* enum session_reason */
 };
 
 /* The states of a group. Zero-initialise to start. */
@@ -106,6 +110,13 @@ void session_state_leave_slots(struct session_states *all, const struct session_
 void session_state_set_unreleased(struct session_states *all, struct session_state *s, uint16_t id,
                                   bool is_unreleased);
 void session_state_release_all(struct session_states *all, struct session_state *s);
+
+/* Returns for how long after `left_ms` the will of @s waits. */
+static inline uint32_t session_will_wait_s(const struct session_state *s)
+{
+    uint32_t delay_s = s->will_delay_s < s->expiry_s ? s->will_delay_s : s->expiry_s;
+    return delay_s > s->will_grace_s ? delay_s : s->will_grace_s;
+}
 
 /* Returns true if its QoS is above 0. */
 static inline bool session_sub_is_owed(const struct session_sub *sub)

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/name.h"
+#include "store/internal_channels.h"
 #include "store/pattern.h"
 #include "store/sessions/rules.h"
 
@@ -162,9 +163,11 @@ void session_leave_owner(struct session_table *t, struct session_record *r)
     dun_list_remove(&r->in_owner);
     if (dun_list_empty(&r->owner->records)) {
         dun_map_remove(&t->owners, &r->owner->node);
+        dun_blob_unref(r->owner->events);
         dun_free(r->owner);
     }
     r->owner = NULL;
+    r->has_events = false;
     session_count_exempt(t, r);
 }
 
@@ -176,6 +179,20 @@ bool session_will_is_valid(struct dun_slice root, struct dun_slice will)
            !store_fence_is_set(&op.publish.options.fence) &&
            dun_slice_eq(root,
                         dun_slice(op.publish.channel.data, pattern_root_len(op.publish.channel)));
+}
+
+bool session_events_are_valid(struct dun_slice root, struct dun_slice channel)
+{
+    return channel.len <= DUN_CHANNEL_MAX && pattern_kind_of(channel) == PATTERN_NONE &&
+           !store_is_session_channel(channel) &&
+           dun_slice_eq(root, dun_slice(channel.data, pattern_root_len(channel)));
+}
+
+void session_set_events(struct session_record *r, struct dun_slice channel)
+{
+    r->has_events = true;
+    if (!dun_slice_eq(dun_blob_text(r->owner->events), channel))
+        dun_blob_set(&r->owner->events, channel);
 }
 
 void session_set_will(struct session_table *t, struct session_record *r, struct dun_slice will)
@@ -195,8 +212,7 @@ struct session_state *session_state_of(struct session_table *t, struct session_r
 void session_schedule(struct session_table *t, struct session_record *r)
 {
     struct session_state *s = r->state;
-    uint32_t wait_s =
-        r->will != NULL && s->will_delay_s < s->expiry_s ? s->will_delay_s : s->expiry_s;
+    uint32_t wait_s = r->will != NULL ? session_will_wait_s(s) : s->expiry_s;
     dun_min_heap_set(&t->states.heap, &s->due, s->left_ms + wait_s * 1000ULL);
 }
 

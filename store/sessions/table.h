@@ -17,7 +17,8 @@ struct session_owner {
     struct dun_map_node node;
     struct dun_list records;
     uint64_t worker, boot;
-    uint64_t alive_ms; /* local: when this peer, as the primary, last took it for alive */
+    struct dun_blob *events; /* the channel for those of its records that have events */
+    uint64_t alive_ms;       /* local: when this peer, as the primary, last took it for alive */
     bool retired;
     bool is_ghost; /* local: it has had a connection before the tree's epoch began; see clean.h */
     char peer[DUN_NAME_MAX + 1];
@@ -39,6 +40,7 @@ struct session_record {
     uint32_t exempt_bytes; /* see session_count_exempt() */
     uint16_t user_len, client_len;
     uint8_t root_len;
+    bool has_events; /* the beginning of its connection was announced, so its end will be */
     uint8_t key[];
 };
 
@@ -83,6 +85,9 @@ bool session_set_owner(struct session_table *t, struct session_record *r, uint64
 void session_leave_owner(struct session_table *t, struct session_record *r);
 /* Returns true if @will is empty, or a plain publish to the tree @root. */
 bool session_will_is_valid(struct dun_slice root, struct dun_slice will);
+/* Returns true if @channel is an ordinary one in the tree @root. */
+bool session_events_are_valid(struct dun_slice root, struct dun_slice channel);
+void session_set_events(struct session_record *r, struct dun_slice channel); /* it is connected */
 void session_set_will(struct session_table *t, struct session_record *r, struct dun_slice will);
 
 /* Returns the state of @r, which it creates if there is none. */

@@ -5,21 +5,38 @@
  *   SUB     a SUBSCRIBE entry (command.h), as bytes
  *   SHARE   a member's connection and id, and [seq, sent to, lease, recalled, holder's connection or 0,
  *           its id, ...]
- * The rest exist only from format level 3. All but GHOST begin with a subscription's connection and id.
+ * The rest exist only from format level 3. The next five begin with a subscription's connection and id.
  *   WINDOW  sent to, deliveries
  *   BUSY    the counter, unless it is 0
  *   LEASE   slot, the first lease of this holder, unless that is the present one
  *   PENDING offset, packet identifier, stamp
  *   ORPHAN  offset, packet identifier; the subscription is any member
- *   GHOST   a connection of the owner */
+ *   GHOST   a connection of the owner
+ *   EVENTS  connection, the channel of its events
+ *   LEFT    connection, reason, will grace, will since; unless all three are 0 */
+#include "store/sessions/rules.h"
 #include "store/sessions/window.h"
 
-enum kind { RECORD, STATE, SUB, SHARE, WINDOW, BUSY, LEASE, PENDING, ORPHAN, GHOST, KINDS };
+enum kind {
+    RECORD,
+    STATE,
+    SUB,
+    SHARE,
+    WINDOW,
+    BUSY,
+    LEASE,
+    PENDING,
+    ORPHAN,
+    GHOST,
+    EVENTS,
+    LEFT,
+    KINDS
+};
 enum { SLOT_ELEMENTS = 6, ELEMENTS_MAX = 11 };
 
 static const uint32_t elements[KINDS] = {
-    [RECORD] = 11, [STATE] = 8, [SUB] = 2,     [SHARE] = 4,  [WINDOW] = 5,
-    [BUSY] = 4,    [LEASE] = 5, [PENDING] = 6, [ORPHAN] = 5, [GHOST] = 2};
+    [RECORD] = 11, [STATE] = 8,   [SUB] = 2,    [SHARE] = 4, [WINDOW] = 5, [BUSY] = 4,
+    [LEASE] = 5,   [PENDING] = 6, [ORPHAN] = 5, [GHOST] = 2, [EVENTS] = 3, [LEFT] = 5};
 
 /* ---- writing ---- */
 
@@ -107,6 +124,22 @@ static void write_state(const struct session_sink *to, const struct session_stat
     dun_buf_deinit(&entry);
 }
 
+static void write_events(struct dun_buf *b, const struct session_record *r)
+{
+    mp_write_uint(b, r->by_conn.hash);
+    mp_write_bytes(b, dun_blob_text(r->owner->events));
+}
+
+static void write_departure(const struct session_sink *to, const struct session_state *s)
+{
+    if (s->left_reason == 0 && s->will_grace_s == 0 && s->will_since_ms == 0) return;
+    struct dun_buf *b = begin(to, LEFT);
+    mp_write_uint(b, s->record->by_conn.hash);
+    mp_write_uint(b, s->left_reason);
+    mp_write_uint(b, s->will_grace_s);
+    mp_write_uint(b, s->will_since_ms);
+}
+
 static void write_share(const struct session_sink *to, const struct session_share *share)
 {
     struct dun_buf *b = begin(to, SHARE);
@@ -135,7 +168,10 @@ void session_table_write(const struct session_table *t, const struct session_sin
     if (t == NULL) return;
     DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
         write_record(begin(to, RECORD), r);
-        if (r->state != NULL) write_state(to, r->state);
+        if (rules_snapshot_has_events(r->has_events)) write_events(begin(to, EVENTS), r);
+        if (r->state == NULL) continue;
+        write_state(to, r->state);
+        write_departure(to, r->state);
     }
     DUN_MAP_EACH (share, &t->states.shares, const struct session_share, node)
         write_share(to, share);
@@ -311,6 +347,29 @@ static bool read_ghost(struct mp_reader *in, const struct session_table *t)
     return true;
 }
 
+static bool read_events(struct mp_reader *in, const struct session_table *t)
+{
+    struct session_record *r = session_of_conn(t, mp_read_uint(in));
+    struct dun_slice channel = mp_read_bytes(in, DUN_CHANNEL_MAX);
+    if (!mp_ok(in) || r == NULL || r->owner == NULL ||
+        !session_events_are_valid(session_key_of(r).root, channel))
+        return false;
+    session_set_events(r, channel);
+    return true;
+}
+
+static bool read_departure(struct mp_reader *in, struct session_table *t)
+{
+    struct session_record *r = session_of_conn(t, mp_read_uint(in));
+    uint64_t reason = mp_read_uint(in);
+    if (r == NULL || r->state == NULL || reason >= SESSION_REASONS) return false;
+    r->state->left_reason = (uint8_t)reason;
+    r->state->will_grace_s = (uint32_t)mp_read_uint(in);
+    r->state->will_since_ms = mp_read_uint(in);
+    if (r->owner == NULL) session_schedule(t, r);
+    return mp_ok(in);
+}
+
 bool session_read(struct mp_reader *in, struct session_table *t, uint64_t epoch)
 {
     uint32_t count = mp_read_array(in, ELEMENTS_MAX);
@@ -321,5 +380,7 @@ bool session_read(struct mp_reader *in, struct session_table *t, uint64_t epoch)
     if (kind == SUB) return read_sub(in, t);
     if (kind == SHARE) return read_share(in, t);
     if (kind == WINDOW) return read_window(in, t);
+    if (kind == EVENTS) return read_events(in, t);
+    if (kind == LEFT) return read_departure(in, t);
     return kind == GHOST ? read_ghost(in, t) : read_member_record(in, t, kind);
 }

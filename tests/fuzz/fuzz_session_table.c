@@ -142,7 +142,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         now_ms += (mode >> SECONDS_SHIFT) * 1000ULL;
         encode_step(&in, mode, &op);
         apply(a, b, now_ms, &op);
-        struct sessions_judge judge = {is_alive, NULL, now_ms, now_ms};
+        struct sessions_judge judge = {is_alive, NULL, now_ms, now_ms, NULL};
         if ((mode & CLEAN) != 0 && store_sessions_clean(a, 0, &judge, &op))
             apply(a, b, now_ms, &op);
         if ((mode & COPY) != 0) copy_again(a, b);

@@ -17,6 +17,7 @@
 #define SX_TEST(test) cmocka_unit_test_setup_teardown(test, sx_setup, sx_teardown)
 
 enum { SX_WORKER = 0x100, SX_BOOT = 7, SX_NOTICES_MAX = 4096, SX_WILLS_MAX = 1024 };
+enum { SX_SILENCE_MS = SESSIONS_GRACE_MS + 2000 };
 
 struct sx {
     struct store *store, *twin;
@@ -291,10 +292,17 @@ static inline bool sx_is_alive(const void *dead_boot, const char *peer, uint64_t
     return boot != *(const uint64_t *)dead_boot;
 }
 
+static inline uint64_t sx_silence_ms(const void *dead_boot, const char *peer, uint64_t boot)
+{
+    (void)dead_boot, (void)peer, (void)boot;
+    return SX_SILENCE_MS;
+}
+
 /* Applies the primary's next cleanup, and returns false if none is due. @commands may be NULL. */
 static inline bool sx_clean(struct sx *x, uint64_t dead_boot, struct dun_buf *commands)
 {
-    struct sessions_judge judge = {sx_is_alive, &dead_boot, x->now_ms, x->now_ms};
+    struct sessions_judge judge = {sx_is_alive, &dead_boot, x->now_ms, x->now_ms,
+                                   x->limit.bytes_max != 0 ? sx_silence_ms : NULL};
     struct dun_buf bytes = {0};
     struct store_op op;
     if (!store_sessions_clean(x->store, 0, &judge, &bytes)) return false;
