@@ -120,6 +120,7 @@ static void add_mqtt_listeners(const struct app *a, const struct config *c, stru
         l.carrier = a->tls != NULL ? tls_server_listener(a->tls, TLS_MQTT) : NULL;
         l.protocol = &protocol_mqtt;
         l.metrics = METRICS_NONE;
+        l.first_s = MQTT_LOGIN_WAIT_S;
         if (l.addr != NULL) lc->listeners[lc->listener_count++] = l;
     }
 }
@@ -132,7 +133,9 @@ static void add_listeners(const struct app *a, const struct config *c, struct lo
         .stream = a->tls != NULL ? &stream_tls : &stream_tcp,
         .carrier = a->tls != NULL ? tls_server_listener(a->tls, TLS_CLIENT) : NULL,
         .protocol = &protocol_http,
-        .metrics = metrics[c->client_metrics]};
+        .metrics = metrics[c->client_metrics],
+        /* Only after its handshake does a device on a slow link show that it wants /mqtt. */
+        .first_s = a->tls != NULL && c->mqtt.namespace != NULL ? MQTT_LOGIN_WAIT_S : 0};
     for (uint32_t i = 0; i < c->client_listen.count; i++) {
         client.addr = c->client_listen.at[i];
         lc->listeners[lc->listener_count++] = client;

@@ -88,6 +88,7 @@ struct mqtt_connect {
     enum mqtt_version version;
     bool clean, has_user, has_password, has_will, has_auth_method;
     bool wants_problems; /* Request Problem Information */
+    bool is_bridge; /* Mosquitto's bridges say so before MQTT 5, with the top bit of the version */
 };
 
 /* The filters of a SUBSCRIBE or UNSUBSCRIBE that are yet to be taken by mqtt_next_filter(). */
@@ -142,6 +143,9 @@ dun_err mqtt_packet_len(struct dun_slice bytes, size_t *len) DUN_MUST_USE;
  * which is 0 unless the packet has named a known protocol and version. */
 dun_err mqtt_decode(struct dun_slice packet, enum mqtt_version version, struct mqtt_packet *out,
                     struct mqtt_problem *problem) DUN_MUST_USE;
+/* Reads only the type of the packet that @bytes begin with, and as for a PUBLISH its QoS, topic and identifier.
+ * It checks none of them. Returns false if the last two have not arrived. */
+bool mqtt_peek_publish(struct dun_slice bytes, struct mqtt_packet *out);
 bool mqtt_next_filter(struct mqtt_filters *filters, struct mqtt_filter *out);
 /* Returns true for UTF-8 without control characters and noncharacters. The standard lets a receiver refuse
  * those, and Mosquitto's clients do. */

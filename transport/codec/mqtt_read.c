@@ -253,13 +253,16 @@ static void set_message_properties(struct mqtt_message *m, const struct properti
 /* ---- CONNECT ---- */
 
 /* Returns 0 for an unknown protocol or version. */
-static enum mqtt_version read_protocol(struct reader *r)
+static enum mqtt_version read_protocol(struct reader *r, bool *is_bridge)
 {
+    enum { BRIDGE = 0x80 };
     struct dun_slice name = read_binary(r);
     bool is_3_1 = dun_slice_is(name, "MQIsdp");
     refuse_if(r, !is_3_1 && !dun_slice_is(name, "MQTT"), MQTT_MALFORMED,
               "the protocol is not MQTT");
     uint8_t level = read_byte(r);
+    *is_bridge = level == (BRIDGE | MQTT_3_1) || level == (BRIDGE | MQTT_3_1_1);
+    if (*is_bridge) level -= BRIDGE;
     bool is_known = is_3_1 ? level == MQTT_3_1 : level == MQTT_3_1_1 || level == MQTT_5;
     refuse_if(r, !is_known, MQTT_BAD_VERSION, "the version of MQTT is not 3.1, 3.1.1 or 5");
     return has_failed(r) ? 0 : level;
@@ -431,7 +434,7 @@ static void read_body(struct reader *r, uint8_t flags, struct mqtt_packet *out)
 {
     switch (out->type) {
     case MQTT_CONNECT:
-        read_protocol(r);
+        read_protocol(r, &out->connect.is_bridge);
         read_connect(r, &out->connect);
         break;
     case MQTT_PUBLISH: read_publish(r, flags, out); break;
@@ -481,10 +484,23 @@ static bool are_flags_for(enum mqtt_type type, enum mqtt_version version, uint8_
 static enum mqtt_version peek_version(struct reader *r)
 {
     struct reader ahead = {.rest = r->rest};
+    bool is_bridge;
     read_varint(&ahead);
-    enum mqtt_version version = read_protocol(&ahead);
+    enum mqtt_version version = read_protocol(&ahead, &is_bridge);
     refuse_if(r, has_failed(&ahead), ahead.problem.reason, ahead.problem.why);
     return version;
+}
+
+bool mqtt_peek_publish(struct dun_slice bytes, struct mqtt_packet *out)
+{
+    struct reader r = {.rest = bytes};
+    uint8_t first = read_byte(&r);
+    *out = (struct mqtt_packet){.type = first >> 4};
+    out->publish.message.qos = first >> 1 & 3;
+    read_varint(&r);
+    out->publish.message.topic = read_binary(&r);
+    out->id = (uint16_t)read_number(&r, 2);
+    return !has_failed(&r);
 }
 
 dun_err mqtt_decode(struct dun_slice packet, enum mqtt_version version, struct mqtt_packet *out,

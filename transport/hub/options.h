@@ -64,12 +64,11 @@ struct hub_scoped_key {
     uint32_t scopes; /* a bit for each; the API numbers them */
 };
 
-/* The hub only carries these for transport/protocol/mqtt/. */
+/* The hub carries these for transport/protocol/mqtt/, and guards the topic of events. */
 struct mqtt_options {
     const char *namespace;          /* the name of a tree; NULL: MQTT is off */
     const struct mqtt_users *users; /* NULL: there are none */
     const char *events_topic;       /* NULL: there are no connection events */
-    struct mqtt_repeats *repeats;   /* shared by all workers; NULL: repeats go unnoticed */
     uint32_t session_expiry_max_s, will_grace_s;
     bool require_certificate, narrow_filters, drop_refused;
 };

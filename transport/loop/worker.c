@@ -502,6 +502,7 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     ops.read_ahead = conns_read_ahead;
     ops.take_certificate = conns_take_certificate;
     ops.limit_unsent = conns_limit_unsent;
+    ops.allow_silence = conns_allow_silence;
     hub_init(&w->hub, &lc->session, l->store, &ops, (uint8_t)index, loop_random());
     w->hub.first_window = FLOW_FIRST_WINDOW;
     presence_attach(&w->hub);

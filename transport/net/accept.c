@@ -142,8 +142,10 @@ static void accept_one(struct accept *a, struct accept_door *d)
         uv_poll_stop(&d->poll); /* it would report the same connection again and again */
         return;
     }
-    struct conn_from from = {
-        .ip = listen_ip_of(&sa), .metrics = (uint8_t)d->of->metrics, .masked = d->of->proxied};
+    struct conn_from from = {.ip = listen_ip_of(&sa),
+                             .metrics = (uint8_t)d->of->metrics,
+                             .masked = d->of->proxied,
+                             .first_s = d->of->first_s};
     limit_metrics(a, &from.ip, &from);
     if (d->of->proxied ? may_proxy(a, &from) : take_share(a, &from) == DUN_OK) {
         struct proxied *header = d->of->proxied ? proxied_create(on_header, a) : NULL;

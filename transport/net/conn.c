@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/fds.h"
 #include "transport/hub/hub.h"
+#include "transport/net/listen.h"
 
 #include <linux/sockios.h>
 #include <netinet/tcp.h>
@@ -183,7 +184,7 @@ static void update_poll(struct conn *c)
 /* false: the session has to wait for more of the header, or the connection is closed. */
 static bool read_header(struct conn *c)
 {
-    struct conn_from from = {c->session.ip, c->share, c->session.metrics, c->session.masked};
+    struct conn_from from = {c->session.ip, c->share, c->session.metrics, c->session.masked, 0};
     dun_err e = proxied_read(c->header, c->stream.fd, &from);
     c->session.ip = from.ip;
     c->session.metrics = from.metrics;
@@ -417,6 +418,7 @@ dun_err conns_open(struct conns *cs, struct stream stream, const struct protocol
     c->session.ip = from->ip;
     c->session.metrics = from->metrics;
     c->session.masked = from->masked;
+    if (from->first_s != 0) session_arm(&c->session, session_now_s(cs->hub) + from->first_s);
     wait_for_turn(c); /* it has often spoken already, while it waited in the listen queue */
     return DUN_OK;
 }
@@ -491,6 +493,12 @@ bool conns_take_certificate(struct session *s, struct dun_buf *name)
 void conns_limit_unsent(struct session *s, uint32_t bytes)
 {
     (void)setsockopt(conns_socket(s), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
+void conns_allow_silence(struct session *s, uint32_t ms)
+{
+    if (ms > LISTEN_UNHEARD_MS)
+        (void)setsockopt(conns_socket(s), IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
 }
 
 void conns_release(struct session *s)

@@ -81,6 +81,7 @@ bool conns_input_waits(struct session *s);                            /* see hub
 bool conns_has_hung_up(struct session *s);                            /* see hub_ops.has_hung_up */
 bool conns_read_ahead(struct session *s);                             /* see hub_ops.read_ahead */
 void conns_limit_unsent(struct session *s, uint32_t bytes);           /* see hub_ops.limit_unsent */
+void conns_allow_silence(struct session *s, uint32_t ms);             /* see hub_ops */
 bool conns_take_certificate(struct session *s, struct dun_buf *name); /* see hub_ops */
 /* Ends @s but not its connection, which goes on with a duplicate of the socket. */
 void conns_release(struct session *s);

@@ -31,7 +31,6 @@
 
 enum {
     RECEIVE_BUFFER = 64 * 1024, /* of a client; the kernel doubles it for its own needs */
-    UNHEARD_MS = 45000,         /* three heartbeats of an event stream */
     BACKLOG = 4096
 };
 
@@ -43,7 +42,7 @@ static dun_err err_of(int code)
 
 static int open_one(const struct sockaddr *sa, socklen_t len, bool shared)
 {
-    int one = 1, buffer = RECEIVE_BUFFER, unheard = UNHEARD_MS;
+    int one = 1, buffer = RECEIVE_BUFFER, unheard = LISTEN_UNHEARD_MS;
     int fd = socket(sa->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) return -1;
     dun_sock_accept_both(fd);

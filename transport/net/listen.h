@@ -14,6 +14,9 @@
 enum { LOOP_LISTENERS_MAX = 8 };
 
 /* Where clients connect. */
+/* A connection ends if its output is unacknowledged for so long: three heartbeats of an event stream. */
+enum { LISTEN_UNHEARD_MS = 45000 };
+
 struct loop_listener {
     /* Each connection comes from a balancer, which first sends a PROXY header. Only trusted
      * addresses may connect. */
@@ -24,6 +27,7 @@ struct loop_listener {
     const struct protocol *protocol; /* that clients begin with, such as &protocol_http */
     const char *key;                 /* the setting that @addr is from; NULL: client.listen */
     enum metrics_access metrics;     /* who gets /metrics and the status page here */
+    uint8_t first_s; /* for a handshake and the first bytes; 0: stale_s of the hub */
 };
 
 /* Binds @count sockets to one address and fills @addr with what was bound. They are closed for

@@ -17,6 +17,7 @@ struct conn_from {
     struct addr_share *share; /* of the address; NULL: it is not limited */
     uint8_t metrics;          /* as in struct session */
     bool masked;              /* likewise */
+    uint8_t first_s;          /* as in struct loop_listener */
 };
 
 /* Says what becomes of a connection. @e: of proxy_decode(). @h: if that is DUN_OK. @from: the

@@ -137,6 +137,9 @@
       "MQTT packets that this peer refused, as malformed, forbidden or over a limit. The log "     \
       "has the reasons.",                                                                          \
       SINGLE)                                                                                      \
+    X(MQTT_DROPPED, "mqtt_dropped_total",                                                          \
+      "Refused publishes that this peer acknowledged and dropped, because of mqtt.drop_refused.",  \
+      SINGLE)                                                                                      \
     X(MQTT_SKIPPED, "mqtt_skipped_total",                                                          \
       "Messages that an MQTT subscriber did not get, because they exceeded its Maximum Packet "    \
       "Size or their channel was no valid topic.",                                                 \

@@ -2,6 +2,8 @@
 #include "cmd/dunlind/config/config_mqtt.h"
 
 #include "cmd/dunlind/config/config_option.h"
+#include "store/sessions/command.h"
+#include "transport/codec/mqtt.h"
 
 /* Retained messages of home automation exceed the usual size, and a fleet that connects creates a
  * pattern and several topics for each device. */
@@ -68,6 +70,17 @@ static void finish_namespace(struct config *c, const struct config_source *at)
     }
 }
 
+static void check_events_topic(struct config *c)
+{
+    struct dun_slice topic = dun_slice_str(c->mqtt.events_topic);
+    if (!mqtt_is_safe_text(topic) || strpbrk(c->mqtt.events_topic, "+#") != NULL ||
+        dun_slice_starts(topic, SESSION_SHARE_PREFIX) ||
+        strlen(c->mqtt.namespace) + 1 + topic.len > DUN_CHANNEL_MAX)
+        config_fault(c, config_source_of(c, "mqtt.events_topic"),
+                     "mqtt.events_topic: this is no topic; write one without + and #, such as "
+                     "$SYS/connections, which has at most 255 bytes with its namespace");
+}
+
 void config_finish_mqtt(struct config *c)
 {
     const struct config_source *at = config_source_of(c, "mqtt.namespace");
@@ -77,6 +90,7 @@ void config_finish_mqtt(struct config *c)
         return;
     }
     finish_namespace(c, at);
+    if (c->mqtt.events_topic != NULL) check_events_topic(c);
     if (config_source_of(c, "store.max_message_size")->from.len == 0)
         c->max_message_size = MESSAGE_SIZE_DEFAULT;
     if (c->mqtt.tls_listen != NULL && c->tls_certs.count == 0 &&

@@ -64,6 +64,13 @@ static dun_err choose_options(struct hub *h, struct hub_publish *pub)
 }
 
 /* Sets *@p to the message of @q with its namespace, unless the error is a refusal. */
+/* Only the store publishes there, so that nobody can forge a connection event. */
+static bool is_events_channel(const struct mqtt_options *o, struct dun_slice channel)
+{
+    return o->events_topic != NULL && dun_slice_is(dun_slice_take(&channel, ':'), o->namespace) &&
+           dun_slice_is(channel, o->events_topic);
+}
+
 static dun_err check_access(const struct hub *h, const struct publish_request *q,
                             struct hub_publish *p)
 {
@@ -78,6 +85,7 @@ static dun_err check_access(const struct hub *h, const struct publish_request *q
                                      .user = q->user,
                                      .acl = q->acl,
                                      .device = q->device};
+    if (is_events_channel(&h->options->mqtt, p->channel)) return DUN_E_DENIED;
     dun_err e = access_decide(h, &request, &grant);
     if (e == DUN_OK || e == DUN_E_MORE) p->ns = e == DUN_OK ? grant.ns : hub_ns(h, p->channel);
     return e;

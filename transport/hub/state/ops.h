@@ -87,6 +87,9 @@ struct hub_ops {
     /* Reports a refused request with its headers Origin and Host, if any. May be NULL. */
     void (*page_refused)(void *ctx, enum hub_page_refusal cause, struct dun_slice origin,
                          struct dun_slice host);
+    /* Records a refusal in the connection @conn. @hash stands for its client and topic. Returns true if
+     * another connection has had the same one, and then reports @stuck unless that is NULL. May be NULL. */
+    bool (*is_repeat)(void *ctx, uint64_t hash, uint64_t conn, const struct hub_stuck *stuck);
     /* Counts @s, a proxy's connection, as one of the address in s->ip, until address_give() or its
      * end. @connects: also as a new one. NULL: addresses have no limits. Errors: as user_take. */
     dun_err (*address_take)(void *ctx, struct session *s, bool connects);
@@ -107,6 +110,8 @@ struct hub_ops {
     /* From now on, the socket of @s takes no output while it has @bytes unsent. 0 lifts that
      * limit. May be NULL. */
     void (*limit_unsent)(struct session *s, uint32_t bytes);
+    /* Keeps the socket of @s open although its other end acknowledges nothing for @ms. May be NULL. */
+    void (*allow_silence)(struct session *s, uint32_t ms);
     /* For an edge's node; see source/cache.h. hub_replied() and hub_completed() give the answers. Only a READ
      * may be refused. */
     dun_err (*edge)(void *ctx, const struct edge_request *r);

@@ -3,7 +3,12 @@
 
 #include "transport/codec/utf8.h"
 
-enum { CLOSE_WAIT_S = 2, LOG_TEXT_MAX = 128 };
+enum {
+    CLOSE_WAIT_S = 2,
+    LOG_TEXT_MAX = 128,
+    /* When a peer closes many connections, a client may be back elsewhere before its LEAVE is committed. */
+    LEAVE_LATE_MS = 5000
+};
 
 bool mqtt_channel_of(const struct mqtt_conn *c, struct dun_slice topic, char text[DUN_CHANNEL_MAX],
                      struct dun_slice *out)
@@ -106,7 +111,37 @@ void mqtt_log_refusal(const struct mqtt_conn *c, struct dun_slice topic,
 
 /* ---- the end ---- */
 
-void mqtt_conn_leave(struct mqtt_conn *c)
+static enum session_reason reason_of_close(enum mqtt_reason reason)
+{
+    if (reason == MQTT_KEEP_ALIVE_TIMEOUT) return SESSION_END_KEEP_ALIVE;
+    if (reason == MQTT_ADMINISTRATIVE) return SESSION_END_OPERATOR;
+    if (reason == MQTT_CONNECT_TIME) return SESSION_END_LOGIN_EXPIRED;
+    if (reason == MQTT_SHUTTING_DOWN || reason == MQTT_USE_ANOTHER_SERVER)
+        return SESSION_END_PEER_STOPPED;
+    return reason == MQTT_UNAVAILABLE || reason == MQTT_BUSY ? SESSION_END_PEER_UNAVAILABLE
+                                                             : SESSION_END_REFUSED;
+}
+
+static void write_leave(const struct mqtt_conn *c, enum session_reason reason, struct dun_buf *out)
+{
+    const struct hub *h = c->session->hub;
+    bool may_return = reason == SESSION_END_PEER_STOPPED ||
+                      reason == SESSION_END_PEER_UNAVAILABLE || reason == SESSION_END_LOGIN_EXPIRED;
+    uint32_t grace_s = may_return ? h->options->mqtt.will_grace_s : 0;
+    const struct session_entry e = {.type = mqtt_worker_of(h)->has_windows ? SESSION_LEAVE
+                                                                           : SESSION_DETACH,
+                                    .conn = c->node.hash,
+                                    .flags = (c->keeps_will ? SESSION_WITH_WILL : 0U) |
+                                             (c->has_new_expiry ? SESSION_NEW_EXPIRY : 0U),
+                                    .expiry_s = c->expiry_s,
+                                    .sent_to = c->sent_to,
+                                    .reason = reason,
+                                    .delay_s = grace_s,
+                                    .ago_ms = grace_s != 0 ? LEAVE_LATE_MS : 0};
+    session_entry_write(out, &e);
+}
+
+void mqtt_conn_leave(struct mqtt_conn *c, enum session_reason reason)
 {
     struct mqtt_worker *w = mqtt_worker_of(c->session->hub);
     struct dun_buf commands = {0};
@@ -114,23 +149,17 @@ void mqtt_conn_leave(struct mqtt_conn *c)
         if (ms->position != NULL) mqtt_position_save(ms->position, true, &commands);
         if (commands.len >= MQTT_COMMANDS_BYTES) mqtt_worker_queue_all(w, &commands);
     }
-    session_entry_write(
-        &commands, &(struct session_entry){.type = SESSION_DETACH,
-                                           .conn = c->node.hash,
-                                           .flags = (c->keeps_will ? SESSION_WITH_WILL : 0U) |
-                                                    (c->has_new_expiry ? SESSION_NEW_EXPIRY : 0U),
-                                           .expiry_s = c->expiry_s,
-                                           .sent_to = c->sent_to});
+    write_leave(c, reason, &commands);
     mqtt_worker_queue_all(w, &commands);
     c->state = MQTT_LEAVING;
 }
 
-void mqtt_conn_end(struct mqtt_conn *c)
+void mqtt_conn_end(struct mqtt_conn *c, enum session_reason reason)
 {
     struct hub *h = c->session->hub;
     struct mqtt_worker *w = mqtt_worker_of(h);
     enum mqtt_state state = c->state;
-    if (state == MQTT_ATTACHING || state == MQTT_CONNECTED) mqtt_conn_leave(c);
+    if (state == MQTT_ATTACHING || state == MQTT_CONNECTED) mqtt_conn_leave(c, reason);
     c->state = MQTT_ENDED;
     if (state == MQTT_NEW || state == MQTT_ENDED) return;
     dun_map_remove(&w->conns, &c->node);
@@ -147,7 +176,7 @@ void mqtt_conn_close(struct mqtt_conn *c, struct mqtt_problem problem)
         mqtt_write_disconnect(mqtt_packet(c), problem);
         mqtt_send(c, 0);
     }
-    mqtt_conn_end(c);
+    mqtt_conn_end(c, reason_of_close(problem.reason));
     if (c->over_ws && s->phase == SESSION_OPEN) {
         ws_write_close(mqtt_packet(c), WS_CLOSE_NORMAL, dun_slice("", 0), NULL);
         session_out_copy(s, dun_buf_view(&s->hub->replies));

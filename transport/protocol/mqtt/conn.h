@@ -44,6 +44,8 @@ struct mqtt_work {
     uint32_t replies_sent;  /* so many at the front are done */
     struct dun_u16_set unreleased;
     uint16_t received; /* publishes that count towards MQTT_RECEIVE_MAX */
+    uint32_t skip_bytes,
+        skip_tag; /* what is yet to come of a large publish that is dropped; its reply */
     /* The topics of its MQTT_ALIASES_MAX aliases; NULL until the first. */
     struct dun_blob **aliases;
     /* subs.c and subscribe.c */
@@ -90,6 +92,7 @@ struct mqtt_conn {
     uint8_t version; /* enum mqtt_version; 0 until its CONNECT has named one */
     uint8_t state;   /* enum mqtt_state */
     bool over_ws : 1, wants_problems : 1;
+    bool is_bridge : 1;   /* see struct mqtt_connect */
     bool is_assigned : 1; /* the server has chosen its client id */
     bool waits : 1;       /* its next packet cannot run yet */
     bool is_held : 1;     /* the hub has put off a request, which no other may overtake */
@@ -149,9 +152,9 @@ void mqtt_log(const struct mqtt_conn *c, const char *event, struct dun_slice top
 void mqtt_log_refusal(const struct mqtt_conn *c, struct dun_slice topic,
                       struct mqtt_problem problem);
 /* Queues the DETACH of a connected client, and begins MQTT_LEAVING. */
-void mqtt_conn_leave(struct mqtt_conn *c);
+void mqtt_conn_leave(struct mqtt_conn *c, enum session_reason reason);
 /* Ends the connection in the store, but leaves its socket to the caller. */
-void mqtt_conn_end(struct mqtt_conn *c);
+void mqtt_conn_end(struct mqtt_conn *c, enum session_reason reason);
 /* Closes the connection. Before its CONNACK, a client is told nothing, so that it tries again. Afterwards, a
  * client of MQTT 5 is told any reason but MQTT_SUCCESS. */
 void mqtt_conn_close(struct mqtt_conn *c, struct mqtt_problem problem);

@@ -8,6 +8,8 @@
 enum {
     /* After so many, a client that still waits takes over whichever connection has its session. */
     ATTEMPTS_MAX = 4,
+    SILENCE_MS =
+        15 * 60 * 1000, /* without a keep alive, for which output may stay unacknowledged */
     WS_READ_AHEAD_MAX = 16 << 10 /* bytes of input in which a close frame is sought */
 };
 
@@ -22,6 +24,7 @@ static void take_settings(struct mqtt_conn *c, const struct mqtt_connect *p)
     c->packet_max = p->packet_max;
     c->window_max = p->receive_max < MQTT_WINDOW_MAX ? p->receive_max : MQTT_WINDOW_MAX;
     c->wants_problems = p->wants_problems;
+    c->is_bridge = p->is_bridge;
     uint32_t asked_s = p->version == MQTT_5 ? p->expiry_s : p->clean ? 0 : UINT32_MAX;
     c->expiry_s = mqtt_limit_expiry(c, asked_s);
     c->asked_expiry = asked_s != 0;
@@ -53,6 +56,8 @@ static bool log_in(struct mqtt_conn *c, const struct mqtt_connect *p)
     dun_map_insert(&w->conns, &c->node, (halves[0] ^ halves[1]) | 1ULL << 63);
     counter_set(&s->hub->counters, COUNTER_MQTT_CLIENTS, w->conns.count);
     session_settle(s);
+    if (s->hub->ops.allow_silence != NULL)
+        s->hub->ops.allow_silence(s, c->keep_alive_s != 0 ? c->keep_alive_s * 1500U : SILENCE_MS);
     return true;
 }
 
@@ -63,11 +68,12 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     struct publish_request q;
     struct hub_publish p;
     struct mqtt_problem problem;
-    if (!mqtt_message_to_publish(c, will, name, &q, &problem)) {
+    if (!mqtt_message_to_publish(c, will, true, name, &q, &problem)) {
         mqtt_conn_refuse(c, will->topic, problem);
         return false;
     }
     dun_err e = publish_prepare(c->session->hub, &q, &p);
+    if (e == DUN_E_DENIED && mqtt_is_bridge_state(c, will->topic)) return true;
     if (e != DUN_OK) {
         if (e == DUN_E_DENIED)
             mqtt_conn_refuse(c, will->topic,
@@ -99,8 +105,11 @@ static void prepare_attach(struct mqtt_conn *c, const struct mqtt_connect *p, st
                               .user = dun_blob_text(c->who.user),
                               .client = dun_blob_text(c->client),
                               .will = will};
+    /* A client whose peer has closed its connection may return before the store knows that. */
+    if (s->hub->options->mqtt.will_grace_s != 0 && mqtt_worker_of(s->hub)->has_windows)
+        e.flags |= SESSION_CANCELS_WILL;
     session_entry_write(&mqtt_work(c)->takeover, &e);
-    c->has_will = p->has_will;
+    c->has_will = will.len != 0;
     c->awaits_session = true;
     c->state = MQTT_ATTACHING;
 }
@@ -193,6 +202,16 @@ static enum claim find_claim(const struct mqtt_conn *c, struct dun_slice unread)
 
 /* ---- from the ATTACH to the CONNACK ---- */
 
+static void write_announce(const struct mqtt_conn *c, struct dun_buf *out)
+{
+    const char *topic = c->session->hub->options->mqtt.events_topic;
+    char name[DUN_CHANNEL_MAX];
+    struct session_entry e = {.type = SESSION_ANNOUNCE};
+    if (topic != NULL && mqtt_worker_of(c->session->hub)->has_windows &&
+        mqtt_channel_of(c, dun_slice_str(topic), name, &e.filter))
+        session_entry_write(out, &e);
+}
+
 static void submit_attach(struct mqtt_conn *c, enum claim claim)
 {
     struct mqtt_work *w = c->work;
@@ -219,6 +238,7 @@ static void submit_attach(struct mqtt_conn *c, enum claim claim)
     }
     w->attempts++;
     c->number = 0;
+    write_announce(c, &command);
     session_entry_write(&command, &e);
     (void)mqtt_conn_submit(c, 0, &command);
 }
@@ -257,6 +277,7 @@ void mqtt_connect_advance(struct mqtt_conn *c, struct dun_slice unread)
         struct mqtt_problem problem = {MQTT_UNAVAILABLE,
                                        "the client has hung up before its CONNACK"};
         mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
+        mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
         mqtt_conn_close(c, problem);
     } else if (is_attached) {
         accept_client(c);

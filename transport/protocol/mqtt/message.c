@@ -23,12 +23,14 @@ static uint64_t take_number(struct dun_slice *rest, size_t bytes)
     return n;
 }
 
-static void write_tags(struct dun_buf *b, const struct mqtt_message *m, uint64_t publisher)
+static void write_tags(struct dun_buf *b, const struct mqtt_message *m, bool is_will,
+                       uint64_t publisher)
 {
     if (m->retain && m->payload.len == 0) dun_buf_str(b, STORE_DELETION_TAGS);
     dun_buf_byte(b, '\0');
-    dun_buf_byte(
-        b, (uint8_t)(m->qos | (m->retain ? FLAG_RETAIN : 0) | (m->has_expiry ? FLAG_EXPIRY : 0)));
+    dun_buf_byte(b, (uint8_t)(m->qos | (m->retain ? FLAG_RETAIN : 0) |
+                              (m->has_expiry ? FLAG_EXPIRY : 0) |
+                              (is_will ? STORE_ENVELOPE_WILL : 0)));
     write_number(b, publisher, HASH_BYTES);
     if (m->has_expiry) write_number(b, m->expiry_s, EXPIRY_BYTES);
     mqtt_write_forwarded(b, m->properties);
@@ -43,7 +45,7 @@ static uint64_t lifetime_ms(uint32_t expiry_s)
     return seconds * 1000;
 }
 
-bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m,
+bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m, bool is_will,
                              char name[DUN_CHANNEL_MAX], struct publish_request *out,
                              struct mqtt_problem *problem)
 {
@@ -58,7 +60,7 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
     p->retain = m->retain && !deletes ? HUB_RETAIN_YES : HUB_RETAIN_NO;
     p->options.value_ttl_ms = m->has_expiry ? lifetime_ms(m->expiry_s) : 0;
     p->data = deletes ? dun_slice_str(STORE_DELETION_DATA) : m->payload;
-    write_tags(b, m, c->publisher);
+    write_tags(b, m, is_will, c->publisher);
     size_t tags_len = b->len;
     if (p->data.len == 0 || json_check(p->data) != DUN_OK) {
         dun_buf_byte(b, PAYLOAD_MARK);

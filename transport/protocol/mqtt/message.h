@@ -9,11 +9,16 @@
 
 /* Fills @out, which borrows from @m, @name and the hub's scratch buffer. Returns false, with *@problem, if
  * no channel could take @m. */
-bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m,
+bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m, bool is_will,
                              char name[DUN_CHANNEL_MAX], struct publish_request *out,
                              struct mqtt_problem *problem);
 /* Returns true, with *@problem, if @e refuses only that publish, so that the connection can go on. */
 bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem);
+/* Returns true for the topic on which a bridge reports its state unasked. Without the right, that is dropped. */
+static inline bool mqtt_is_bridge_state(const struct mqtt_conn *c, struct dun_slice topic)
+{
+    return c->is_bridge && dun_slice_starts(topic, "$SYS/broker/connection/");
+}
 
 struct mqtt_stored {
     /* Without an envelope, it has QoS 2, so that the subscription's QoS applies. */

@@ -40,7 +40,7 @@ static bool on_disconnect(struct mqtt_conn *c, const struct mqtt_packet *p)
     c->has_new_expiry = p->ack.has_expiry;
     if (p->ack.has_expiry) c->expiry_s = mqtt_limit_expiry(c, p->ack.expiry_s);
     c->keeps_will = p->ack.reason != MQTT_SUCCESS;
-    mqtt_conn_leave(c);
+    mqtt_conn_leave(c, SESSION_END_DISCONNECT);
     session_arm(c->session, session_now_s(c->session->hub) + LEAVE_WAIT_S);
     return true;
 }
@@ -113,13 +113,13 @@ static bool run_packet(struct mqtt_conn *c, struct dun_slice bytes)
     return e == DUN_OK && run_within_rate(c, &p);
 }
 
-static void refuse_large(struct mqtt_conn *c, size_t len, size_t max)
+static void refuse_large(struct mqtt_conn *c, struct dun_slice bytes, size_t len, size_t max)
 {
     char why[160];
     snprintf(why, sizeof why, "the packet has %zu bytes, but %s %zu", len,
              c->state == MQTT_CONNECTED ? "store.max_message_size allows" : "a CONNECT may have",
              max);
-    refuse(c, MQTT_TOO_LARGE, why);
+    if (!mqtt_on_large_packet(c, bytes, len, why)) refuse(c, MQTT_TOO_LARGE, why);
 }
 
 /* Returns the length of the packet at the front of @bytes, or 0 unless all of it is there. */
@@ -141,8 +141,8 @@ static size_t whole_packet(struct mqtt_conn *c, struct dun_slice bytes)
     if (e == DUN_E_MALFORMED)
         refuse(c, MQTT_MALFORMED, "the length of a packet has more than four bytes");
     else if (e == DUN_OK && len > max)
-        refuse_large(c, len, max);
-    return e == DUN_OK && c->state != MQTT_ENDED && len <= bytes.len ? len : 0;
+        refuse_large(c, bytes, len, max);
+    return e == DUN_OK && len <= max && len <= bytes.len ? len : 0;
 }
 
 /* Runs the whole packets at the front of @bytes, and returns their length. */
@@ -157,10 +157,14 @@ static size_t run_packets(struct mqtt_conn *c, struct dun_slice bytes)
         if (c->waits || used == bytes.len || s->phase != SESSION_OPEN || session_must_yield(s) ||
             session_out_full(s))
             return used;
-        size_t len = whole_packet(c, dun_slice(bytes.data + used, bytes.len - used));
-        if (len == 0) return used;
-        c->waits = !run_packet(c, dun_slice(bytes.data + used, len));
-        if (c->waits) return used;
+        struct dun_slice rest = dun_slice(bytes.data + used, bytes.len - used);
+        size_t len = mqtt_is_skipping(c) ? 0 : whole_packet(c, rest);
+        if (mqtt_is_skipping(c)) {
+            len = mqtt_skip_input(c, rest.len);
+        } else {
+            c->waits = len != 0 && !run_packet(c, dun_slice(rest.data, len));
+            if (len == 0 || c->waits) return used;
+        }
         session_charge(s, WORK_COMMAND + len);
         used += len;
     }
@@ -197,7 +201,7 @@ static size_t input(struct session *s, uint8_t *data, size_t len)
         c->over_ws ? proto_ws_input(s, data, len, &reader) : run_packets(c, dun_slice(data, len));
     mqtt_connect_advance(c, dun_slice(data + used, len - used));
     if (c->state == MQTT_CONNECTED && len != 0) c->heard_ms = s->hub->now_ms;
-    if (s->phase != SESSION_OPEN) mqtt_conn_end(c);
+    if (s->phase != SESSION_OPEN) mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
     mqtt_conn_trim(c);
     return used;
 }
@@ -260,7 +264,7 @@ static void timer(struct session *s)
     }
     uint64_t patience_ms = c->state == MQTT_CONNECTED ? c->keep_alive_s * 1500ULL
                            : c->waits                 ? ATTACH_WAIT_S * 1000ULL
-                                                      : h->options->stale_s * 1000ULL;
+                                                      : MQTT_LOGIN_WAIT_S * 1000ULL;
     uint64_t due_ms = patience_ms == 0 ? UINT64_MAX / 2 : c->heard_ms + patience_ms;
     if (left_s == 0 || c->state == MQTT_LEAVING) {
         mqtt_conn_close(
@@ -324,7 +328,7 @@ static void deinit(struct session *s)
     struct mqtt_conn *c = mqtt_conn(s);
     DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn)
         ms->cursor = NULL; /* the hub has freed it */
-    mqtt_conn_end(c);
+    mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
     mqtt_drop_window(c);
     mqtt_subs_deinit(c);
     if (c->work != NULL) {
@@ -381,7 +385,7 @@ static void begin(struct session *s, bool over_ws)
     mqtt_worker_ensure(s->hub);
     session_become(s, &protocol, c);
     s->encoding = &mqtt_payload_encoding;
-    session_arm(s, session_now_s(s->hub) + s->hub->options->stale_s);
+    session_arm(s, session_now_s(s->hub) + MQTT_LOGIN_WAIT_S);
 }
 
 static size_t first_input(struct session *s, uint8_t *data, size_t len)
@@ -402,5 +406,8 @@ const struct protocol protocol_mqtt = {
 
 void mqtt_upgrade(struct session *s, const struct http_request *req)
 {
-    if (proto_ws_accept(s, req, ws_offers(req, "mqtt") ? "mqtt" : NULL, NULL)) begin(s, true);
+    const char *chosen = ws_offers(req, "mqtt")       ? "mqtt"
+                         : ws_offers(req, "mqttv3.1") ? "mqttv3.1"
+                                                      : NULL;
+    if (proto_ws_accept(s, req, chosen, NULL)) begin(s, true);
 }

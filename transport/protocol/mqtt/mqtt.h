@@ -5,6 +5,9 @@
 #include "transport/codec/http.h"
 #include "transport/hub/client.h"
 
+/* A small device on a slow radio link may need so long for its handshake, and again for its CONNECT. */
+enum { MQTT_LOGIN_WAIT_S = 60 };
+
 /* For a listener whose clients speak MQTT from their first byte. */
 extern const struct protocol protocol_mqtt;
 

@@ -146,7 +146,7 @@ static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
         bool is_save = e.type == SESSION_SAVE || e.type == SESSION_SAVE_WINDOW;
         if (is_save && e.flags == 0 && --c->saves == 0 && !mqtt_subs_are_settled(c))
             session_wake(c->session);
-        if (e.type == SESSION_DETACH)
+        if (e.type == SESSION_DETACH || e.type == SESSION_LEAVE)
             mqtt_conn_close(c, (struct mqtt_problem){0});
         else if (e.type == SESSION_SAVE_OFFERED && (e.flags & SESSION_RETURNS) != 0 &&
                  c->state == MQTT_CONNECTED)

@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/publish.c: see the header. */
 #include "transport/protocol/mqtt/publish.h"
 
+#include "transport/codec/utf8.h"
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/rules.h"
 
@@ -72,15 +73,46 @@ static void settle(struct mqtt_conn *c, uint32_t tag, struct mqtt_problem proble
     w->replies_sent = 0;
 }
 
+/* Records a permanent refusal of a publish that awaits a reply. Returns true if it is to be acknowledged and
+ * dropped, and has then logged that. */
+static bool drops_repeat(struct mqtt_conn *c, struct dun_slice topic, struct mqtt_problem problem)
+{
+    struct hub *h = c->session->hub;
+    bool drops = h->options->mqtt.drop_refused;
+    if (c->version == MQTT_5 || h->ops.is_repeat == NULL) return false;
+    uint64_t who = c->is_assigned ? store_fixed_hash(dun_blob_text(c->who.user)) : c->publisher;
+    struct hub_stuck stuck = {.at_ms = h->now_ms};
+    utf8_for_log(dun_blob_text(c->client), stuck.client, sizeof stuck.client);
+    utf8_for_log(dun_blob_text(c->who.user), stuck.user, sizeof stuck.user);
+    utf8_for_log(topic, stuck.topic, sizeof stuck.topic);
+    bool is_repeat = h->ops.is_repeat(h->ops.ctx, 5 * who + store_fixed_hash(topic), c->node.hash,
+                                      drops ? NULL : &stuck);
+    if (!is_repeat || !drops) return false;
+    counter_add(&h->counters, COUNTER_MQTT_DROPPED, 1);
+    mqtt_log(c, "mqtt_dropped", topic, problem);
+    return true;
+}
+
+static void refuse_publish(struct mqtt_conn *c, uint32_t tag, struct dun_slice topic,
+                           struct mqtt_problem problem, bool is_permanent)
+{
+    if (tag != 0 && is_permanent && drops_repeat(c, topic, problem))
+        problem = (struct mqtt_problem){0};
+    else
+        mqtt_log_refusal(c, topic, problem);
+    settle(c, tag, problem);
+}
+
 static void settle_error(struct mqtt_conn *c, uint32_t tag, struct dun_slice topic, dun_err e)
 {
     struct mqtt_problem problem = {0};
-    if (e != DUN_OK && !mqtt_is_refusal(e, &problem)) {
+    if (e == DUN_OK || (e == DUN_E_DENIED && mqtt_is_bridge_state(c, topic)))
+        settle(c, tag, problem);
+    else if (mqtt_is_refusal(e, &problem))
+        refuse_publish(c, tag, topic, problem,
+                       e == DUN_E_DENIED || e == DUN_E_NAME || e == DUN_E_TOO_BIG);
+    else
         mqtt_conn_fail(c, e);
-        return;
-    }
-    if (e != DUN_OK) mqtt_log_refusal(c, topic, problem);
-    settle(c, tag, problem);
 }
 
 /* Unless @unreleased is 0, the session keeps it as a packet identifier. */
@@ -91,9 +123,8 @@ static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message 
     struct publish_request q;
     struct mqtt_problem problem;
     uint64_t number = c->number;
-    if (!mqtt_message_to_publish(c, m, name, &q, &problem)) {
-        mqtt_log_refusal(c, m->topic, problem);
-        settle(c, tag, problem);
+    if (!mqtt_message_to_publish(c, m, false, name, &q, &problem)) {
+        refuse_publish(c, tag, m->topic, problem, true);
         return;
     }
     q.tag = tag;
@@ -152,6 +183,32 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
     uint32_t tag = m.qos == 0 ? 0 : owe_reply(c, m.qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p->id);
     submit(c, tag, &m, m.qos == 2 && c->expiry_s != 0 ? p->id : 0);
     return true;
+}
+
+bool mqtt_on_large_packet(struct mqtt_conn *c, struct dun_slice bytes, size_t len, const char *why)
+{
+    struct mqtt_packet p;
+    bool has_head = mqtt_peek_publish(bytes, &p);
+    const struct mqtt_message *m = &p.publish.message;
+    if (c->state != MQTT_CONNECTED || c->version == MQTT_5 || p.type != MQTT_PUBLISH ||
+        m->qos == 0 || m->qos == 3)
+        return false;
+    if (!has_head) return c->session->hub->options->mqtt.drop_refused && bytes.len < len;
+    if (p.id == 0 || !drops_repeat(c, m->topic, (struct mqtt_problem){MQTT_TOO_LARGE, why}))
+        return false;
+    uint32_t tag = owe_reply(c, m->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p.id);
+    c->work->skip_tag = tag;
+    c->work->skip_bytes = (uint32_t)len;
+    return true;
+}
+
+size_t mqtt_skip_input(struct mqtt_conn *c, size_t len)
+{
+    struct mqtt_work *w = c->work;
+    if (len > w->skip_bytes) len = w->skip_bytes;
+    w->skip_bytes -= (uint32_t)len;
+    if (w->skip_bytes == 0) settle(c, w->skip_tag, (struct mqtt_problem){0});
+    return len;
 }
 
 bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p)

@@ -12,4 +12,15 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p);
 bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p);
 void mqtt_publish_replied(struct mqtt_conn *c, uint32_t tag, dun_err e);
 
+/* @bytes begin a packet of @len bytes, which is too large for the reason @why. Returns false if the caller is
+ * to refuse it. Otherwise mqtt.drop_refused needs more of it to decide, or the connection is skipping it. */
+bool mqtt_on_large_packet(struct mqtt_conn *c, struct dun_slice bytes, size_t len, const char *why);
+/* Returns how many of the next @len bytes belong to that packet. */
+size_t mqtt_skip_input(struct mqtt_conn *c, size_t len);
+
+static inline bool mqtt_is_skipping(const struct mqtt_conn *c)
+{
+    return c->work != NULL && c->work->skip_bytes != 0;
+}
+
 #endif

@@ -185,6 +185,7 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
     if (is_new) ms = mqtt_sub_add(c, f->text);
     r->unplaced += is_new;
     ms->options = f->options;
+    if (c->is_bridge) ms->options |= MQTT_OPTION_NO_LOCAL | MQTT_OPTION_KEEP_RETAIN;
     /* With QoS 2, the store would have to commit twice for each delivery. */
     if (ms->position != NULL && (f->options & MQTT_OPTION_QOS) == 2) ms->options--;
     ms->identifier = identifier;
