@@ -141,9 +141,8 @@ static void step_begin(struct swim *s, uint64_t now_ms)
         swim_probe_shift(s, now_ms - s->deadline_ms);
     s->started = true;
     s->now_ms = now_ms;
-    if (!first) return;
-    s->start_ms = now_ms;
-    swim_join_start(s);
+    if (s->start_ms == 0) s->start_ms = now_ms; /* the first step may precede the clock */
+    if (first) swim_join_start(s);
 }
 
 static void step_end(struct swim *s, const struct swim_out **out)

@@ -201,7 +201,7 @@ struct swim {
     struct swim_config config; /* defaults filled in; its pointers are not used */
     struct dun_log log;
     struct dun_prng prng;
-    bool started; /* now_ms and start_ms are set */
+    bool started; /* now_ms is set */
     uint64_t start_ms;
     uint64_t now_ms;
     uint64_t deadline_ms;
