@@ -75,8 +75,9 @@ static void check_filters(struct mqtt_filters filters, struct dun_slice packet)
 
 static void check_packet(struct dun_slice packet, enum mqtt_version version, bool is_whole)
 {
-    struct mqtt_packet p;
+    struct mqtt_packet p, head;
     struct mqtt_problem problem;
+    bool has_head = mqtt_peek_publish(packet, &head);
     if (mqtt_decode(packet, version, &p, &problem) != DUN_OK) {
         DUN_ASSERT(problem.reason >= MQTT_UNSPECIFIED && strchr(problem.why, '"') == NULL);
         return;
@@ -89,6 +90,9 @@ static void check_packet(struct dun_slice packet, enum mqtt_version version, boo
         DUN_ASSERT(p.publish.message.topic.len > 0 || p.publish.alias != 0);
         DUN_ASSERT((p.id != 0) == (p.publish.message.qos > 0));
         check_message(&p.publish.message, version, packet);
+        DUN_ASSERT(p.id == 0 ||
+                   (has_head && head.id == p.id &&
+                    dun_slice_eq(head.publish.message.topic, p.publish.message.topic)));
     } else {
         DUN_ASSERT((p.id != 0) == (p.type >= MQTT_PUBACK && p.type <= MQTT_UNSUBSCRIBE));
     }

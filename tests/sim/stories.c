@@ -102,6 +102,7 @@ static const struct sim_schedule stories[] = {
     {"owed_survives", sim_owed_survives},
     {"owed_in_full_store", sim_owed_in_full_store},
     {"mqtt_sessions", sim_mqtt_sessions},
+    {"late_wills", sim_late_wills},
     {"chains", sim_chains},
 };
 

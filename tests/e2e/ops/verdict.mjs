@@ -145,6 +145,18 @@ for (const [code, tree] of [['owed_lost', { max_memory: '1MiB' }], ['owed_expire
     assert.match((await tool([n1], 'status')).stdout, /^backlog: "#" last lost a message to /m);
   });
 
+provokes(['client_stuck'], async (sees) => {
+  const { all: [n1, e1] } = await startMqtt({ peers: 1, edges: 1 });
+  for (let i = 0; i < 2; i++) {
+    const meter = await mqttClient(e1, { version: 4, clientId: 'meter' });
+    meter.send({ cmd: 'publish', topic: 'x'.repeat(300), payload: '', qos: 1, messageId: 1 });
+    await meter.closed();
+  }
+  const { reason, remedy } = await sees('client_stuck', n1, e1);
+  assert.match(reason, /client 'meter'/);
+  assert.match(remedy, /mqtt\.drop_refused/);
+});
+
 provokes(['values_full'], async (sees) => {
   const cluster = await startCluster({ edges: 1, extra: set('namespaces..last_value=true', 'store.state_memory=10KiB') });
   await call(cluster.peers[0], 'publish', { channel: 'large', data: 'x'.repeat(9000) });

@@ -6,7 +6,8 @@
  * (3) Each will appears exactly once, unless its connection has asked to discard it.
  * (4) Each message with QoS 2 appears exactly once, though its client repeats it after a reconnect.
  * (5) A slot of a share never has two holders.
- * (6) All voters report the same messages, and end with the same state. */
+ * (6) All voters report the same messages, and end with the same state.
+ * (7) A client's events alternate, and enclose what it publishes. The last one says that it is gone. */
 #include "tests/sim/sessions/stories.h"
 
 #include "base/alloc.h"
@@ -16,6 +17,7 @@
 #include "tests/sim/identity/world.h"
 
 #define ROOT "@t:"
+#define EVENTS ROOT "$events"
 
 enum { VOTERS = 3, PEERS = 4, CLIENTS = 8, PERSISTENT = 4 /* the first clients */ };
 enum { CONNS_MAX = 4096, OFFSETS_MAX = 1 << 17, TURN_MS = 10, FAULTS = 4, SHARE_ID = 1 };
@@ -51,6 +53,7 @@ struct client {
     /* The tree has shown these. */
     uint16_t last_conn;
     uint32_t once_published;
+    bool is_connected;
 };
 
 struct lease {
@@ -83,12 +86,23 @@ static void check_message(struct fleet *f, struct stamp l)
     }
     client->last_conn = l.conn;
     c->attached = true;
+    EXPECT(f->w, client->is_connected == (l.kind != WILL));
     if (l.kind == WILL) c->has_ended = c->will_published = true;
     if (l.kind == ONCE) client->once_published++;
     if (l.kind == ONCE) EXPECT(f->w, l.count == client->once_published);
     if (l.kind != PLAIN) return;
     c->published++;
     EXPECT(f->w, l.count == c->published && (c->fenced == 0 || l.count < c->fenced));
+}
+
+static void check_event(struct fleet *f, struct dun_slice json)
+{
+    static const char id[] = "\"client_id\":\"";
+    const uint8_t *at = memmem(json.data, json.len, id, strlen(id));
+    struct client *client = &f->clients[at[strlen(id)] - 'a'];
+    client->is_connected = !client->is_connected;
+    EXPECT(f->w, dun_slice_starts(json, client->is_connected ? "{\"event\":\"connected\""
+                                                             : "{\"event\":\"disconnected\""));
 }
 
 static void take_notice(struct fleet *f, const struct session_entry *n)
@@ -120,6 +134,10 @@ static void take_commit(struct fleet *f, const struct store_msg *m)
         struct session_entry n;
         for (struct mp_reader r = mp_reader(m->data); session_entry_read(&r, &n);)
             take_notice(f, &n);
+        return;
+    }
+    if (dun_slice_is(channel, EVENTS)) {
+        check_event(f, m->data);
         return;
     }
     struct stamp l;
@@ -183,6 +201,9 @@ static void send_command(struct fleet *f, uint16_t conn, enum kind kind, struct 
     struct dun_buf data = {0};
     struct node_event ev = {.submit.options.fence.has_commands = true};
     e.conn = conn;
+    if (kind == ATTACH)
+        session_entry_write(&data, &(struct session_entry){.type = SESSION_ANNOUNCE,
+                                                           .filter = dun_slice_str(EVENTS)});
     session_entry_write(&data, &e);
     ev.submit.channel = session_channel(dun_slice_str(ROOT), 0, name);
     ev.submit.data = dun_buf_view(&data);
@@ -356,6 +377,8 @@ static void settle(struct fleet *f)
         take_turn(f, false);
     EXPECT(w, is_settled(f));
     world_run(w, 1000);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        EXPECT(w, !f->clients[i].is_connected);
     for (uint32_t host = 0; host < VOTERS; host++) {
         struct store_stats stats;
         store_stats(w->hosts[host].store, &stats);

@@ -8,6 +8,7 @@ bool sim_state_users(bool trace);
 bool sim_owed_survives(bool trace);
 bool sim_owed_in_full_store(bool trace);
 bool sim_mqtt_sessions(bool trace);
+bool sim_late_wills(bool trace);
 bool sim_chains(bool trace);
 
 struct world;

@@ -46,7 +46,7 @@ static void free_slots(struct model *m, uint64_t conn, uint64_t id)
 static void note_command(struct model *m, const struct session_entry *e)
 {
     struct conn *c = &m->conns[e->conn];
-    if (e->type == SESSION_DETACH && c->is_alive) {
+    if ((e->type == SESSION_DETACH || e->type == SESSION_LEAVE) && c->is_alive) {
         c->is_alive = false;
         c->has_will &= (e->flags & SESSION_WITH_WILL) != 0;
     }

@@ -101,7 +101,7 @@ static void a_refused_connect_has_only_a_known_version(void **state)
     } rows[] = {
         {"10 ('MQTT' 03 02 003c 'c')", MQTT_BAD_VERSION, 0},
         {"10 ('MQTT' 06)", MQTT_BAD_VERSION, 0},
-        {"10 ('MQTT' 84 02 003c 'c')", MQTT_BAD_VERSION, 0},
+        {"10 ('MQTT' 85 02 003c () 'c')", MQTT_BAD_VERSION, 0},
         {"10 ('MQIsdp' 04 02 003c 'c')", MQTT_BAD_VERSION, 0},
         {"10 ('mqtt' 04 02 003c 'c')", MQTT_MALFORMED, 0},
         {"10 ('MQTT')", MQTT_MALFORMED, 0},
@@ -113,6 +113,17 @@ static void a_refused_connect_has_only_a_known_version(void **state)
         ROW(i, decode(MQTT_5, rows[i].packet) == rows[i].reason);
         ROW(i, packet.connect.version == rows[i].version);
     }
+}
+
+static void the_top_bit_of_an_old_version_marks_a_bridge(void **state)
+{
+    (void)state;
+    assert_int_equal(decode(MQTT_5, "10 ('MQTT' 84 02 003c 'c')"), MQTT_SUCCESS);
+    assert_true(packet.connect.is_bridge && packet.connect.version == MQTT_3_1_1);
+    assert_int_equal(decode(MQTT_5, "10 ('MQIsdp' 83 02 003c 'c')"), MQTT_SUCCESS);
+    assert_true(packet.connect.is_bridge && packet.connect.version == MQTT_3_1);
+    assert_int_equal(decode(MQTT_5, "10 ('MQTT' 04 02 003c 'c')"), MQTT_SUCCESS);
+    assert_false(packet.connect.is_bridge);
 }
 
 static void a_publish_has_its_fields(void **state)
@@ -409,6 +420,7 @@ int main(void)
         cmocka_unit_test(a_connect_has_its_fields),
         cmocka_unit_test(a_bare_connect_has_the_defaults),
         cmocka_unit_test(a_refused_connect_has_only_a_known_version),
+        cmocka_unit_test(the_top_bit_of_an_old_version_marks_a_bridge),
         cmocka_unit_test(a_publish_has_its_fields),
         cmocka_unit_test(filters_come_in_order),
         cmocka_unit_test(acknowledgements_have_their_fields),
