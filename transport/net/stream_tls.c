@@ -128,6 +128,8 @@ static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
     }
     if (s->certified && !listener_of(s)->profile->is_strict)
         s->certified = tls_server_still_certified(ssl_of(s));
+    else if (s->certified && tls_server_refuses_now(ssl_of(s)))
+        return DUN_E_IO; /* a client could otherwise put off its login until after a reload */
     while (all < max && (e = SSL_read_ex(ssl_of(s), to + all, max - all, &n)) == 1)
         all += n;
     *len = all;

@@ -37,15 +37,23 @@ struct tls_chain {
 
 /* ---- certificates ---- */
 
-static int64_t seconds_of(const ASN1_TIME *when)
+int64_t tls_time_s(const ASN1_TIME *when)
 {
     struct tm tm;
     return ASN1_TIME_to_tm(when, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
+void tls_date_text(int64_t when_s, char out[TLS_DATE_MAX])
+{
+    struct tm tm;
+    out[0] = '\0';
+    if (gmtime_r(&(time_t){(time_t)when_s}, &tm) != NULL)
+        (void)strftime(out, TLS_DATE_MAX, "%Y-%m-%d %H:%M UTC", &tm);
+}
+
 int64_t tls_certificate_end_s(const X509 *cert)
 {
-    return seconds_of(X509_get0_notAfter(cert));
+    return tls_time_s(X509_get0_notAfter(cert));
 }
 
 /* The text goes into JSON and between the quotes of a log line. */
@@ -55,14 +63,19 @@ static void make_printable(char *text)
         if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\') *c = '?';
 }
 
-void tls_certificate_subject(const X509 *cert, char out[TLS_SUBJECT_MAX])
+void tls_name_text(const X509_NAME *name, char out[TLS_SUBJECT_MAX])
 {
-    char *all = X509_NAME_oneline(X509_get_subject_name(cert), NULL, 0);
+    char *all = X509_NAME_oneline(name, NULL, 0);
     const char *shown = all == NULL || all[0] == '\0' ? "no subject" : all;
     const char *common = strstr(shown, "/CN=");
     (void)snprintf(out, TLS_SUBJECT_MAX, "%s", common != NULL ? common : shown);
     make_printable(out);
     OPENSSL_free(all);
+}
+
+void tls_certificate_subject(const X509 *cert, char out[TLS_SUBJECT_MAX])
+{
+    tls_name_text(X509_get_subject_name(cert), out);
 }
 
 bool tls_certificate_has_issued(X509 *issuer, X509 *cert)
@@ -106,7 +119,7 @@ static struct tls_chain *create_chain(const char *path, size_t links_max)
 static struct link *add_link(struct tls_chain *c, const X509 *cert, int number)
 {
     struct link *l = &c->links[c->count++];
-    l->start_s = seconds_of(X509_get0_notBefore(cert));
+    l->start_s = tls_time_s(X509_get0_notBefore(cert));
     l->end_s = tls_certificate_end_s(cert);
     l->number = (uint32_t)number;
     tls_certificate_subject(cert, l->subject);
@@ -270,10 +283,8 @@ static struct tls_judgement judge_link(const struct tls_chain *c, const struct l
                                         [TLS_EXPIRING] = "expires on"};
     struct tls_judgement j = {.validity = validity_of(l, at), .end_s = l->end_s};
     if (j.validity == TLS_VALID) return j;
-    char date[24] = "";
-    struct tm tm;
-    time_t when = (time_t)(j.validity == TLS_NOT_YET_VALID ? l->start_s : l->end_s);
-    if (gmtime_r(&when, &tm) != NULL) (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", &tm);
+    char date[TLS_DATE_MAX];
+    tls_date_text(j.validity == TLS_NOT_YET_VALID ? l->start_s : l->end_s, date);
     (void)snprintf(j.text, sizeof j.text, "certificate %u of %s (%s) %s %s", l->number, c->path,
                    l->subject, verbs[j.validity], date);
     return j;

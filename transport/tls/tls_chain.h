@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { TLS_SUBJECT_MAX = 72, TLS_JUDGEMENT_MAX = 304 };
+enum { TLS_SUBJECT_MAX = 72, TLS_DATE_MAX = 24, TLS_JUDGEMENT_MAX = 304 };
 
 /* The worst comes first. */
 enum tls_validity { TLS_EXPIRED, TLS_NOT_YET_VALID, TLS_EXPIRING, TLS_VALID };
@@ -54,5 +54,8 @@ bool tls_certificate_has_issued(X509 *issuer, X509 *cert);
 int64_t tls_certificate_end_s(const X509 *cert);
 /* As "/CN=NAME", in ASCII without quotes. */
 void tls_certificate_subject(const X509 *cert, char out[TLS_SUBJECT_MAX]);
+void tls_name_text(const X509_NAME *name, char out[TLS_SUBJECT_MAX]); /* likewise */
+int64_t tls_time_s(const ASN1_TIME *when);                            /* since 1970 */
+void tls_date_text(int64_t when_s, char out[TLS_DATE_MAX]);
 
 #endif

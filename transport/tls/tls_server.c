@@ -29,6 +29,7 @@ struct pairs {
         /* A profile without authorities uses the contexts of the first one, and has NULL here. */
         SSL_CTX *at[TLS_PAIRS_MAX];
         struct tls_chain *ca;                      /* may be NULL */
+        struct tls_crl *crl;                       /* may be NULL */
         uint8_t authorities[SHA256_DIGEST_LENGTH]; /* a digest of `ca`; zeros: none */
     } of[TLS_PROFILES_MAX];
 };
@@ -42,7 +43,7 @@ struct tls_server {
     uint32_t key_count;
     bool uses_kernel;
     struct tls_policy policy;
-    atomic_ullong handshakes, resumed, failed, handed_over;
+    atomic_ullong loads, handshakes, resumed, failed, handed_over;
     pthread_mutex_t why_lock; /* of last_failure and refused */
     struct tls_failure last_failure;
     struct tls_refusals refused;
@@ -73,6 +74,65 @@ static const struct tls_listener *listener_of(const SSL *ssl)
 static SSL_CTX *context_at(const struct pairs *p, uint32_t pair, const struct tls_listener *l)
 {
     return p->of[p->of[l->index].ca != NULL ? l->index : 0].at[pair];
+}
+
+/* ---- revocation ---- */
+
+uint64_t tls_server_loads(struct tls_server *t)
+{
+    return atomic_load(&t->loads);
+}
+
+const char *tls_server_find_revoked(const struct tls_listener *l, struct dun_slice fingerprints)
+{
+    pthread_rwlock_rdlock(&l->server->lock);
+    const char *why = tls_crl_find(l->server->pairs->of[l->index].crl, fingerprints);
+    pthread_rwlock_unlock(&l->server->lock);
+    return why;
+}
+
+static void note_refusal(struct tls_server *t, const X509 *cert, const char *why, bool is_revoked)
+{
+    pthread_mutex_lock(&t->why_lock);
+    t->refused.count++;
+    t->refused.why = why;
+    t->refused.is_revoked = is_revoked;
+    tls_certificate_subject(cert, t->refused.subject);
+    pthread_mutex_unlock(&t->why_lock);
+}
+
+/* Frees @fingerprints, which are those of the chain of @cert. */
+static bool refuse_revoked(const SSL *ssl, const X509 *cert, struct dun_buf *fingerprints)
+{
+    const char *why = tls_server_find_revoked(listener_of(ssl), dun_buf_view(fingerprints));
+    if (why != NULL) note_refusal(server_of(ssl), cert, why, true);
+    dun_buf_deinit(fingerprints);
+    return why != NULL;
+}
+
+/* See on_ticket_made(). */
+static struct dun_slice noted_fingerprints(SSL_SESSION *session)
+{
+    void *note;
+    size_t len;
+    if (SSL_SESSION_get0_ticket_appdata(session, &note, &len) != 1 || len < sizeof(uint64_t))
+        return dun_slice("", 0);
+    return dun_slice((const uint8_t *)note + sizeof(uint64_t), len - sizeof(uint64_t));
+}
+
+void tls_server_fingerprints(const SSL *ssl, struct dun_buf *out)
+{
+    if (SSL_session_reused(ssl))
+        dun_buf_slice(out, noted_fingerprints(SSL_get_session(ssl)));
+    else
+        tls_crl_fingerprints(SSL_get0_verified_chain(ssl), out);
+}
+
+bool tls_server_refuses_now(const SSL *ssl)
+{
+    struct dun_buf fingerprints = {0};
+    tls_server_fingerprints(ssl, &fingerprints);
+    return refuse_revoked(ssl, SSL_get0_peer_certificate(ssl), &fingerprints);
 }
 
 /* ---- tickets ---- */
@@ -145,7 +205,8 @@ static int on_hello(SSL *ssl, int *alert, void *reordered)
 }
 
 /* A ticket keeps a client's certificate, but not its issuers. So it notes when the first of them
- * ends. A resumed session has no chain, and passes its note on. */
+ * ends, and for a strict listener then their fingerprints, because a list may come at any time.
+ * A resumed session has no chain, and passes its note on. */
 static int on_ticket_made(SSL *ssl, void *arg)
 {
     const STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
@@ -156,25 +217,30 @@ static int on_ticket_made(SSL *ssl, void *arg)
         int64_t one_s = tls_certificate_end_s(sk_X509_value(chain, i));
         if (one_s < end_s) end_s = one_s;
     }
-    uint64_t note = htobe64((uint64_t)end_s);
-    return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &note, sizeof note);
+    struct dun_buf note = {0};
+    dun_buf_add(&note, &(uint64_t){htobe64((uint64_t)end_s)}, sizeof(uint64_t));
+    if (listener_of(ssl)->profile->is_strict) tls_crl_fingerprints(chain, &note);
+    int ok = SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), note.data, note.len);
+    dun_buf_deinit(&note);
+    return ok;
 }
 
-/* After that end, the client has to show its certificates again. */
+/* After that end or a revocation, the client has to show its certificates again. */
 static SSL_TICKET_RETURN on_ticket_read(SSL *ssl, SSL_SESSION *session, const unsigned char *name,
                                         size_t name_len, SSL_TICKET_STATUS status, void *arg)
 {
     uint64_t note = UINT64_MAX;
     void *data;
     size_t len;
-    (void)ssl;
     (void)name;
     (void)name_len;
     (void)arg;
     if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
         return SSL_TICKET_RETURN_IGNORE_RENEW;
-    if (SSL_SESSION_get0_ticket_appdata(session, &data, &len) == 1 && len == sizeof note)
-        memcpy(&note, data, len);
+    if (SSL_SESSION_get0_ticket_appdata(session, &data, &len) == 1 && len >= sizeof note)
+        memcpy(&note, data, sizeof note);
+    if (tls_server_find_revoked(listener_of(ssl), noted_fingerprints(session)) != NULL)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
     return be64toh(note) > dun_clock_wall_s() ? SSL_TICKET_RETURN_USE_RENEW
                                               : SSL_TICKET_RETURN_IGNORE_RENEW;
 }
@@ -201,6 +267,7 @@ static void pairs_unref(struct pairs *p)
         for (uint32_t i = 0; i < p->count; i++)
             SSL_CTX_free(c->at[i]);
         tls_chain_destroy(c->ca);
+        tls_crl_destroy(c->crl);
     }
     dun_free(p);
 }
@@ -324,16 +391,20 @@ static int go_on_anyway(int valid, X509_STORE_CTX *store)
 }
 
 /* A client with a wrong certificate must not go on as an anonymous one. */
-static int note_refusal(int valid, X509_STORE_CTX *store)
+static int verify_strictly(int valid, X509_STORE_CTX *store)
 {
-    if (valid) return 1;
-    struct tls_server *t =
-        server_of(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
-    pthread_mutex_lock(&t->why_lock);
-    t->refused.count++;
-    t->refused.why = X509_verify_cert_error_string(X509_STORE_CTX_get_error(store));
-    tls_certificate_subject(X509_STORE_CTX_get0_cert(store), t->refused.subject);
-    pthread_mutex_unlock(&t->why_lock);
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const X509 *cert = X509_STORE_CTX_get0_cert(store);
+    struct dun_buf fingerprints = {0};
+    if (!valid) {
+        note_refusal(server_of(ssl), cert,
+                     X509_verify_cert_error_string(X509_STORE_CTX_get_error(store)), false);
+        return 0;
+    }
+    if (X509_STORE_CTX_get_error_depth(store) > 0) return 1; /* the client's own comes last */
+    tls_crl_fingerprints(X509_STORE_CTX_get0_chain(store), &fingerprints);
+    if (!refuse_revoked(ssl, cert, &fingerprints)) return 1;
+    X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED); /* this chooses the alert */
     return 0;
 }
 
@@ -351,6 +422,8 @@ static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, uint32_t profile)
     }
     sk_X509_pop_free(all, X509_free);
     memcpy(p->of[profile].authorities, sum, sizeof sum);
+    /* The tickets of release 0.4.0 have no fingerprints, and it cannot read the end in ours. */
+    if (p->server->listeners[profile].profile->is_strict) sum[0] ^= 1;
     /* The lengths differ, so the listeners share no ticket even if they have the same authorities. */
     return ok && SSL_CTX_set_session_id_context(ctx, sum, (unsigned)sizeof sum - profile) == 1;
 }
@@ -360,7 +433,8 @@ static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file,
 {
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
     SSL_CTX_set_client_CA_list(ctx, names);
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, l->profile->is_strict ? note_refusal : go_on_anyway);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER,
+                       l->profile->is_strict ? verify_strictly : go_on_anyway);
     /* What the file names is trusted, also if it is not a root; its own issuer is not. */
     X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
     if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p, l->index))
@@ -470,8 +544,20 @@ static dun_err add_context(struct pairs *p, uint32_t pair, const struct tls_list
     return DUN_E_CONFIG;
 }
 
+static dun_err use_crl(struct pairs *p, const struct tls_listener *l, struct tls_authorities files,
+                       char *why, size_t why_size)
+{
+    char problem[TLS_CRL_PROBLEM_MAX];
+    DUN_ASSERT(l->profile->is_strict);
+    p->of[l->index].crl = tls_crl_read(files.crl, files.ca, problem);
+    if (p->of[l->index].crl != NULL) return DUN_OK;
+    snprintf(why, why_size, "%s of %s %s", files.crl, l->profile->crl_key, problem);
+    return DUN_E_CONFIG;
+}
+
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        const char *const ca[], bool waits, char *why, size_t why_size)
+                        const struct tls_authorities *trusted, bool waits, char *why,
+                        size_t why_size)
 {
     DUN_ASSERT(count >= 1 && count <= TLS_PAIRS_MAX);
     struct pairs *p = dun_calloc(1, sizeof *p);
@@ -480,12 +566,13 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
     for (uint32_t i = 0; i < count; i++) {
         SSL_CTX *ctx = p->of->at[p->count++] = context(p);
         /* Without authorities, each handshake would search an empty store for issuers. */
-        if (ca[0] == NULL) SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+        if (trusted[0].ca == NULL) SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
         dun_err e = use_files(ctx, &pairs[i], why, why_size);
-        if (e == DUN_OK && ca[0] != NULL)
-            e = use_client_ca(ctx, p, ca[0], t->listeners, why, why_size);
+        if (e == DUN_OK && trusted[0].ca != NULL)
+            e = use_client_ca(ctx, p, trusted[0].ca, t->listeners, why, why_size);
         for (uint32_t k = 1; k < t->listener_count && e == DUN_OK; k++)
-            if (ca[k] != NULL) e = add_context(p, i, &t->listeners[k], ca[k], why, why_size);
+            if (trusted[k].ca != NULL)
+                e = add_context(p, i, &t->listeners[k], trusted[k].ca, why, why_size);
         if (e == DUN_OK) {
             p->chains[i] = chain_of(ctx, pairs[i].cert);
             e = check_dates(t, p->chains[i], waits, why, why_size);
@@ -495,11 +582,19 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
             return e;
         }
     }
-    for (uint32_t k = 0; k < t->listener_count; k++)
-        if (ca[k] != NULL) p->of[k].ca = tls_chain_of_authorities(ca[k]);
+    for (uint32_t k = 0; k < t->listener_count; k++) {
+        if (trusted[k].ca == NULL) continue;
+        p->of[k].ca = tls_chain_of_authorities(trusted[k].ca);
+        if (trusted[k].crl == NULL ||
+            use_crl(p, &t->listeners[k], trusted[k], why, why_size) == DUN_OK)
+            continue;
+        pairs_unref(p);
+        return DUN_E_CONFIG;
+    }
     pthread_rwlock_wrlock(&t->lock);
     struct pairs *old = t->pairs;
     t->pairs = p;
+    atomic_fetch_add(&t->loads, 1);
     pthread_rwlock_unlock(&t->lock);
     pairs_unref(old);
     return DUN_OK;
@@ -662,8 +757,14 @@ static void judge_files(const struct pairs *p, struct tls_stats *out)
     out->expires_s = end_s > 0 ? (uint64_t)end_s : 1; /* 0 would mean that there is no TLS */
     out->worst = worst_chain(p, at);
     out->worst_key = "client.tls.cert";
-    for (uint32_t k = 0; k < p->server->listener_count; k++)
-        judge_authorities(p->of[k].ca, p->server->listeners[k].profile->ca_key, at, out);
+    for (uint32_t k = 0; k < p->server->listener_count; k++) {
+        const struct tls_profile *profile = p->server->listeners[k].profile;
+        const char *outdated = tls_crl_outdated(p->of[k].crl, at.now_s);
+        judge_authorities(p->of[k].ca, profile->ca_key, at, out);
+        if (outdated == NULL) continue;
+        out->outdated_key = profile->crl_key;
+        snprintf(out->outdated, sizeof out->outdated, "%s", outdated);
+    }
 }
 
 void tls_server_stats(struct tls_server *t, struct tls_stats *out)

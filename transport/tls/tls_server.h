@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/ip.h"
 #include "transport/tls/tls_chain.h"
+#include "transport/tls/tls_crl.h"
 #include "transport/tls/tls_keys.h"
 
 #include <openssl/ssl.h>
@@ -35,13 +36,20 @@ struct tls_pair {
     const char *key_pem; /* the key itself, or NULL; with it, @key only names it in errors */
 };
 
+/* PEM files: the authorities whose certificates clients may show, and their revocation lists. Each may
+ * be NULL. Only a strict listener with authorities can have lists. */
+struct tls_authorities {
+    const char *ca, *crl;
+};
+
 /* What differs between the kinds of listener. */
 struct tls_profile {
-    const char *name;   /* for the log */
-    const char *alpn;   /* its protocols, each after its length */
-    const char *ca_key; /* the key of the configuration that names its authorities */
-    /* A wrong certificate fails the handshake, and a right one is not judged again. Otherwise a wrong
-     * one counts as none, and a reload may withdraw the trust. */
+    const char *name;    /* for the log */
+    const char *alpn;    /* its protocols, each after its length */
+    const char *ca_key;  /* the key of the configuration that names its authorities */
+    const char *crl_key; /* and the one that names their revocation lists */
+    /* A wrong certificate fails the handshake, and a right one stays so unless it is revoked. Otherwise
+     * a wrong one counts as none, and a reload may withdraw the trust. */
     bool is_strict;
 };
 
@@ -59,12 +67,17 @@ struct tls_listener *tls_server_listener(struct tls_server *t, uint32_t index);
 void tls_server_destroy(struct tls_server *t); /* NULL is fine; no connection is left */
 
 /* Clients get the first pair whose certificate has the name that they ask for, else the first of
- * all. @ca has, for each profile, the file of the authorities whose certificates clients may show, or NULL.
+ * all. @trusted has an entry for each profile.
  * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired chain would replace valid
  * ones, or with @waits if a chain is not valid yet; @why names the file and what is wrong. */
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        const char *const ca[], bool waits, char *why,
+                        const struct tls_authorities *trusted, bool waits, char *why,
                         size_t why_size) DUN_MUST_USE;
+
+/* Counts the loads that have succeeded. */
+uint64_t tls_server_loads(struct tls_server *t);
+/* As tls_crl_find(), with the lists of @l that were loaded last. */
+const char *tls_server_find_revoked(const struct tls_listener *l, struct dun_slice fingerprints);
 
 /* Judges the chain of the pair with this @index, as it was loaded last. */
 struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, struct tls_moment at);
@@ -95,6 +108,10 @@ void tls_server_end(SSL *ssl);
 bool tls_server_certified(const SSL *ssl);
 /* For a client that was certified: is it still, with the authorities that were loaded last? */
 bool tls_server_still_certified(SSL *ssl);
+/* For a certified client of a strict listener: appends the fingerprints of its chain (tls_crl.h). */
+void tls_server_fingerprints(const SSL *ssl, struct dun_buf *out);
+/* For such a client: returns true, and counts a refusal, if it was revoked since its handshake began. */
+bool tls_server_refuses_now(const SSL *ssl);
 /* The handshake of @ssl is complete, or has failed, for the reason in OpenSSL's queue of errors.
  * For the figures. */
 void tls_server_accepted(const SSL *ssl);
@@ -116,7 +133,10 @@ struct tls_stats {
         uint64_t count;
         char subject[TLS_SUBJECT_MAX]; /* of the last one */
         const char *why;               /* a static text */
+        bool is_revoked;
     } refused;
+    const char *outdated_key; /* names a file with an outdated revocation list; NULL: none */
+    char outdated[TLS_CRL_PROBLEM_MAX]; /* as tls_crl_outdated() */
 };
 void tls_server_stats(struct tls_server *t, struct tls_stats *out);
 

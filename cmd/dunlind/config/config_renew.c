@@ -14,14 +14,16 @@
 
 enum { PEM_FILE_MAX = 1 << 20 };
 
-_Static_assert(CONFIG_LIST_MAX + HUB_SCOPED_KEYS_MAX + 2 * TLS_PAIRS_MAX + 7 <= RENEW_FILES_MAX,
-               "public keys, API keys, pairs, and the seven keys that name one file");
+_Static_assert(CONFIG_LIST_MAX + HUB_SCOPED_KEYS_MAX + 2 * TLS_PAIRS_MAX + 8 <= RENEW_FILES_MAX,
+               "public keys, API keys, pairs, and the eight keys that name one file");
 
 static const char pem_begin[] = "-----BEGIN ";
 
 static enum renew_kind kind_of(const struct key *k)
 {
-    if ((k->flags & KEY_TLS) != 0 || strstr(k->name, ".client_ca") != NULL) return RENEW_TLS;
+    if ((k->flags & KEY_TLS) != 0 || strstr(k->name, ".client_ca") != NULL ||
+        strstr(k->name, ".crl_file") != NULL)
+        return RENEW_TLS;
     if ((k->flags & KEY_CLUSTER) != 0) return RENEW_CLUSTER;
     return dun_slice_starts(dun_slice_str(k->name), "token.") ? RENEW_TOKEN : RENEW_API;
 }
@@ -88,7 +90,7 @@ static void check_readable(struct config *c, enum renew_kind kind)
         if (f->kind != kind || f->is_value || stat(f->path, &st) != 0) continue;
         if (!S_ISREG(st.st_mode)) /* waiting for a writer would make the peer deaf to SIGTERM */
             config_fault(c, &at, "is no regular file, so it cannot be read again");
-        else if (has_open_block(f->path))
+        else if (f->path != c->mqtt.crl_file && has_open_block(f->path)) /* its reader tells */
             config_fault(c, &at, "ends in the middle of a key or certificate");
     }
 }

@@ -11,7 +11,7 @@ _Static_assert((int)TLS_PAIRS_MAX <= (int)CONFIG_LIST_MAX, "each has a place in 
 /* On the client port only the API needs a certificate, so a wrong one does not end the handshake. */
 const struct tls_profile tls_profiles[TLS_PROFILES] = {
     [TLS_CLIENT] = {"client", "\x08http/1.1\x08http/1.0", "api.client_ca", .is_strict = false},
-    [TLS_MQTT] = {"mqtt", "\x04mqtt", "mqtt.client_ca", .is_strict = true}};
+    [TLS_MQTT] = {"mqtt", "\x04mqtt", "mqtt.client_ca", "mqtt.crl_file", .is_strict = true}};
 
 static uint32_t key_count(const struct config *c)
 {
@@ -27,8 +27,10 @@ dun_err tls_load(const struct config *c, struct tls_server *t, bool waits, char 
         pairs[i] = (struct tls_pair){
             c->tls_certs.at[i], c->tls_key_pem != NULL ? "client.tls.key_pem" : c->tls_keys.at[i],
             c->tls_key_pem};
-    const char *const ca[TLS_PROFILES] = {c->api_client_ca, c->mqtt.client_ca};
-    return tls_server_load(t, pairs, c->tls_certs.count, ca, waits, why, why_size);
+    const struct tls_authorities trusted[TLS_PROFILES] = {
+        [TLS_CLIENT] = {c->api_client_ca, NULL},
+        [TLS_MQTT] = {c->mqtt.client_ca, c->mqtt.crl_file}};
+    return tls_server_load(t, pairs, c->tls_certs.count, trusted, waits, why, why_size);
 }
 
 static struct tls_moment now(void)
@@ -66,20 +68,32 @@ void tls_check_authorities(struct config *c, const char *key, const char *path)
     tls_chain_destroy(all);
 }
 
-static void check_chains(struct config *c, struct tls_server *t)
+static void check_dates(struct config *c, struct tls_server *t)
 {
     for (uint32_t i = 0; i < c->tls_certs.count; i++) {
         struct tls_judgement j = tls_server_judge(t, i, now());
         warn_dates(c, "client.tls.cert", &j, "renew it");
     }
+    struct tls_stats stats;
+    tls_server_stats(t, &stats);
+    if (stats.outdated_key != NULL)
+        config_warn(c, config_source_of(c, stats.outdated_key),
+                    "%s: %s; it still applies, but make a new one with `openssl ca -gencrl`",
+                    stats.outdated_key, stats.outdated);
 }
 
 void tls_check(struct config *c)
 {
-    char why[TLS_WHY_MAX + 256];
+    char why[CONFIG_WHY_MAX];
     const struct config_source *cert = config_source_of(c, "client.tls.cert");
     const struct config_source *key =
         config_source_of(c, c->tls_key_pem != NULL ? "client.tls.key_pem" : "client.tls.key");
+    if (c->mqtt.crl_file != NULL && c->mqtt.client_ca == NULL &&
+        !config_source_of(c, "mqtt.client_ca")->refused)
+        config_fault(
+            c, config_source_of(c, "mqtt.crl_file"),
+            "mqtt.crl_file: no client is asked for a certificate; set mqtt.client_ca to the "
+            "authorities that have signed the lists");
     if (cert->refused || key->refused) return;
     if (c->tls_certs.count != key_count(c)) {
         config_fault(c, c->tls_certs.count > key_count(c) ? cert : key,
@@ -94,9 +108,11 @@ void tls_check(struct config *c)
     if (c->tls_certs.count == 0) return;
     struct tls_server *t = tls_server_create(tls_profiles, TLS_PROFILES);
     if (tls_load(c, t, false, why, sizeof why) == DUN_OK)
-        check_chains(c, t);
+        check_dates(c, t);
     else if (strstr(why, " of mqtt.client_ca ") != NULL)
         config_fault(c, config_source_of(c, "mqtt.client_ca"), "%s", why);
+    else if (strstr(why, " of mqtt.crl_file ") != NULL)
+        config_fault(c, config_source_of(c, "mqtt.crl_file"), "%s", why);
     else
         config_fault(c, cert, "client.tls: %s", why);
     tls_server_destroy(t);

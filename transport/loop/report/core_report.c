@@ -154,11 +154,24 @@ static void log_refused_certificates(struct core_report *r, const struct tls_ref
     enum { AGAIN_MS = 1000 }; /* each line names only the last certificate */
     if (refused->count == r->mqtt_refused || !dun_log_due(&r->mqtt_log, now, AGAIN_MS)) return;
     dun_log(r->l->config.log, DUN_LOG_WARN,
-            "mqtt_certificate_refused name=%s count=%llu subject=\"%s\" why=\"%s\" remedy=\"give "
-            "the client a valid certificate, or add its authority to mqtt.client_ca\"",
+            "mqtt_certificate_refused name=%s count=%llu subject=\"%s\" why=\"%s\" remedy=\"%s\"",
             r->nc->name, (unsigned long long)(refused->count - r->mqtt_refused), refused->subject,
-            refused->why);
+            refused->why,
+            refused->is_revoked
+                ? "if mqtt.crl_file should not lock this client out, give it a new certificate"
+                : "give the client a valid certificate, or add its authority to mqtt.client_ca");
     r->mqtt_refused = refused->count;
+}
+
+/* A list also becomes outdated while nobody reloads it. */
+static void log_outdated_crl(struct core_report *r, const struct tls_stats *t, uint64_t now)
+{
+    enum { AGAIN_MS = 3600000 };
+    if (t->outdated_key == NULL || !dun_log_due(&r->crl_log, now, AGAIN_MS)) return;
+    dun_log(r->l->config.log, DUN_LOG_WARN,
+            "crl_outdated name=%s why=\"%s; it still applies, but may lack later revocations\" "
+            "remedy=\"put a new list into %s\"",
+            r->nc->name, t->outdated, t->outdated_key);
 }
 
 /* Counts, and now and then a line about those that failed. */
@@ -175,6 +188,7 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
                             .handed_over = t.handed_over};
     fill_certificate(r, &t, out);
     log_refused_certificates(r, &t.refused, now);
+    log_outdated_crl(r, &t, now);
     if (t.failed == r->tls_failed || !dun_log_due(&r->tls_log, now, SECRETS_AGAIN_MS)) return;
     dun_log(
         r->l->config.log, DUN_LOG_INFO,

@@ -51,7 +51,7 @@ struct core_report {
     uint64_t missing_since_ms;   /* since when a voter has been missing; 0: none is */
     uint64_t bad_keys, bad_tokens, tls_failed; /* the counts at the last line about them */
     uint64_t mqtt_refused;                     /* likewise, for the certificates of MQTT clients */
-    struct dun_log_throttle mqtt_log;
+    struct dun_log_throttle mqtt_log, crl_log;
     char certificate_logged[HUB_CERTIFICATE_PROBLEM_MAX];
 };
 

@@ -54,7 +54,7 @@ static int load_certificate(void **state)
     server = tls_server_create(&profile, 1);
     tls_server_set_keys(server, (const uint8_t[][TLS_TICKET_KEY_BYTES]){{1}}, 1);
     dun_err e = tls_server_load(server, &(struct tls_pair){path, path, NULL}, 1,
-                                (const char *[]){NULL}, false, why, sizeof why);
+                                &(struct tls_authorities){0}, false, why, sizeof why);
     unlink(path);
     randombytes_buf_deterministic(text, sizeof text, (uint8_t[randombytes_SEEDBYTES]){0});
     return e;
