@@ -7,7 +7,6 @@
 
 #include "transport/net/listen.h"
 #include "transport/tls/tls_keys.h"
-#include "transport/tls/tls_name.h"
 #include "transport/tls/tls_server.h"
 
 #include <openssl/err.h>
@@ -110,7 +109,7 @@ static void leave_openssl(struct stream *s)
 static bool tls_take_certificate(struct stream *s, struct dun_buf *name)
 {
     if (!s->certified || !listener_of(s)->profile->is_strict) return false;
-    tls_certificate_name(SSL_get0_peer_certificate(ssl_of(s)), name);
+    tls_server_identify(ssl_of(s), name);
     s->certified = false;
     return true;
 }

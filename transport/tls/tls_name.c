@@ -24,7 +24,7 @@ static void add_dns_name(const X509 *cert, struct dun_buf *out)
     GENERAL_NAMES_free(names);
 }
 
-void tls_certificate_name(const X509 *cert, struct dun_buf *out)
+bool tls_certificate_name(const X509 *cert, struct dun_buf *out)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
     int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
@@ -33,4 +33,5 @@ void tls_certificate_name(const X509 *cert, struct dun_buf *out)
     else
         add_dns_name(cert, out);
     ERR_clear_error();
+    return at >= 0 && X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0;
 }

@@ -7,7 +7,8 @@
 #include <openssl/x509.h>
 
 /* Appends the first common name of @cert, or if it has none, its first DNS name. It appends nothing
- * if that name is missing or cannot be decoded. The name may have any bytes, even NUL. */
-void tls_certificate_name(const X509 *cert, struct dun_buf *out);
+ * if that name is missing or cannot be decoded. The name may have any bytes, even NUL. Returns true
+ * if @cert has a further common name. */
+bool tls_certificate_name(const X509 *cert, struct dun_buf *out);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "transport/tls/tls_context.h"
 #include "transport/tls/tls_kernel.h"
+#include "transport/tls/tls_name.h"
 #include "transport/tls/tls_trial.h"
 
 #include <endian.h>
@@ -44,9 +45,10 @@ struct tls_server {
     bool uses_kernel;
     struct tls_policy policy;
     atomic_ullong loads, handshakes, resumed, failed, handed_over;
-    pthread_mutex_t why_lock; /* of last_failure and refused */
+    pthread_mutex_t why_lock; /* of the members below */
     struct tls_failure last_failure;
     struct tls_refusals refused;
+    struct tls_ambiguous ambiguous;
 };
 
 static struct tls_server *server_of(const SSL *ssl)
@@ -689,6 +691,18 @@ bool tls_server_certified(const SSL *ssl)
     return l->profile->is_strict || X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
 }
 
+void tls_server_identify(const SSL *ssl, struct dun_buf *name)
+{
+    struct tls_server *t = server_of(ssl);
+    const X509 *cert = SSL_get0_peer_certificate(ssl);
+    if (!tls_certificate_name(cert, name) || name->len == 0) return;
+    pthread_mutex_lock(&t->why_lock);
+    t->ambiguous.count++;
+    tls_certificate_subject(cert, t->ambiguous.subject);
+    snprintf(t->ambiguous.name, TLS_SUBJECT_MAX, "%.*s", (int)name->len, (const char *)name->data);
+    pthread_mutex_unlock(&t->why_lock);
+}
+
 static bool is_signed_for(const SSL *ssl, const struct contexts *c)
 {
     X509_STORE_CTX *check = X509_STORE_CTX_new();
@@ -779,6 +793,7 @@ void tls_server_stats(struct tls_server *t, struct tls_stats *out)
     pthread_mutex_lock(&t->why_lock);
     out->last_failure = t->last_failure;
     out->refused = t->refused;
+    out->ambiguous = t->ambiguous;
     pthread_mutex_unlock(&t->why_lock);
 }
 

@@ -108,7 +108,9 @@ void tls_server_end(SSL *ssl);
 bool tls_server_certified(const SSL *ssl);
 /* For a client that was certified: is it still, with the authorities that were loaded last? */
 bool tls_server_still_certified(SSL *ssl);
-/* For a certified client of a strict listener: appends the fingerprints of its chain (tls_crl.h). */
+/* For a certified client of a strict listener: appends its name (tls_name.h) to the empty @name. */
+void tls_server_identify(const SSL *ssl, struct dun_buf *name);
+/* For such a client: appends the fingerprints of its chain (tls_crl.h). */
 void tls_server_fingerprints(const SSL *ssl, struct dun_buf *out);
 /* For such a client: returns true, and counts a refusal, if it was revoked since its handshake began. */
 bool tls_server_refuses_now(const SSL *ssl);
@@ -135,6 +137,12 @@ struct tls_stats {
         const char *why;               /* a static text */
         bool is_revoked;
     } refused;
+    struct tls_ambiguous {
+        /* So many clients were identified by a certificate with several common names. */
+        uint64_t count;
+        char subject[TLS_SUBJECT_MAX],
+            name[TLS_SUBJECT_MAX]; /* of the last one; name has any bytes */
+    } ambiguous;
     const char *outdated_key; /* names a file with an outdated revocation list; NULL: none */
     char outdated[TLS_CRL_PROBLEM_MAX]; /* as tls_crl_outdated() */
 };

@@ -4,6 +4,7 @@
 #include "base/addr.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "transport/codec/utf8.h"
 #include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/tls/tls_server.h"
@@ -163,6 +164,22 @@ static void log_refused_certificates(struct core_report *r, const struct tls_ref
     r->mqtt_refused = refused->count;
 }
 
+/* Tools show a subject in either order, and an authority may have checked only one of the names. */
+static void log_ambiguous_certificates(struct core_report *r, const struct tls_ambiguous *a,
+                                       uint64_t now)
+{
+    enum { AGAIN_MS = 60000 }; /* a whole fleet may have such certificates, and it works */
+    char user[TLS_SUBJECT_MAX];
+    if (a->count == r->mqtt_ambiguous || !dun_log_due(&r->ambiguous_log, now, AGAIN_MS)) return;
+    utf8_for_log(dun_slice_str(a->name), user, sizeof user);
+    dun_log(r->l->config.log, DUN_LOG_WARN,
+            "mqtt_certificate_ambiguous name=%s count=%llu subject=\"%s\" user=\"%s\" why=\"the "
+            "certificate has several common names, and the first is the user\" remedy=\"issue "
+            "certificates with one common name\"",
+            r->nc->name, (unsigned long long)(a->count - r->mqtt_ambiguous), a->subject, user);
+    r->mqtt_ambiguous = a->count;
+}
+
 /* A list also becomes outdated while nobody reloads it. */
 static void log_outdated_crl(struct core_report *r, const struct tls_stats *t, uint64_t now)
 {
@@ -188,6 +205,7 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
                             .handed_over = t.handed_over};
     fill_certificate(r, &t, out);
     log_refused_certificates(r, &t.refused, now);
+    log_ambiguous_certificates(r, &t.ambiguous, now);
     log_outdated_crl(r, &t, now);
     if (t.failed == r->tls_failed || !dun_log_due(&r->tls_log, now, SECRETS_AGAIN_MS)) return;
     dun_log(

@@ -50,8 +50,8 @@ struct core_report {
     uint64_t start_grace_end_ms; /* 0 until the first report, which follows reading the disk */
     uint64_t missing_since_ms;   /* since when a voter has been missing; 0: none is */
     uint64_t bad_keys, bad_tokens, tls_failed; /* the counts at the last line about them */
-    uint64_t mqtt_refused;                     /* likewise, for the certificates of MQTT clients */
-    struct dun_log_throttle mqtt_log, crl_log;
+    uint64_t mqtt_refused, mqtt_ambiguous;     /* likewise, for the certificates of MQTT clients */
+    struct dun_log_throttle mqtt_log, ambiguous_log, crl_log;
     char certificate_logged[HUB_CERTIFICATE_PROBLEM_MAX];
 };
 
