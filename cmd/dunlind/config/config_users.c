@@ -11,7 +11,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
-enum field { SUBSCRIBE, PUBLISH, PASSWORD, PASSWORD_FILE, PASSWORD_HASH, NO_FIELD };
+enum field { SUBSCRIBE, PUBLISH, PASSWORD, PASSWORD_FILE, PASSWORD_HASH, DISABLED, NO_FIELD };
 
 static const char *const rights[] = {[SUBSCRIBE] = "subscribe", [PUBLISH] = "publish"};
 
@@ -22,6 +22,7 @@ struct user_draft {
     struct config_source password_at;     /* also if the password was refused */
     struct password_hash password;
     char *password_file; /* NULL: the password is known */
+    bool is_disabled;
     struct user_list {
         struct dun_buf entries; /* each ends with a NUL */
         struct config_source at;
@@ -116,7 +117,7 @@ static enum field split_key(const char *key, struct dun_slice *name)
     } endings[] = {{".acl.subscribe", SUBSCRIBE},     {".acl.publish", PUBLISH},
                    {".password", PASSWORD},           {".password_file", PASSWORD_FILE},
                    {".password.file", PASSWORD_FILE}, {".password_hash", PASSWORD_HASH},
-                   {".password.hash", PASSWORD_HASH}};
+                   {".password.hash", PASSWORD_HASH}, {".disabled", DISABLED}};
     size_t start = strlen(CONFIG_USERS_KEY "."), len = strlen(key);
     for (size_t i = 0; i < DUN_COUNT(endings); i++) {
         size_t n = strlen(endings[i].ending);
@@ -170,15 +171,20 @@ dun_err config_users_set(struct config *c, const char *key, const char *value,
     struct dun_slice name;
     enum field field = split_key(key, &name);
     if (field == NO_FIELD) {
-        config_fault(c, at,
-                     CONFIG_USERS_KEY
-                     ": write " CONFIG_USERS_KEY ".NAME.FIELD=VALUE, with password, "
-                     "password_file, password_hash, acl.subscribe or acl.publish as the field");
+        config_fault(
+            c, at,
+            CONFIG_USERS_KEY
+            ": write " CONFIG_USERS_KEY ".NAME.FIELD=VALUE, with password, "
+            "password_file, password_hash, disabled, acl.subscribe or acl.publish as the field");
         return DUN_E_CONFIG;
     }
     DUN_ASSERT(field > PUBLISH);
     struct user_draft *u = draft_of(c, name, at);
-    return u == NULL ? DUN_E_CONFIG : set_password(c, u, field, value, at);
+    if (u == NULL) return DUN_E_CONFIG;
+    if (field != DISABLED) return set_password(c, u, field, value, at);
+    if (config_parse_bool(value, &u->is_disabled) == DUN_OK) return DUN_OK;
+    config_fault(c, at, "%s: write true or false", key);
+    return DUN_E_CONFIG;
 }
 
 dun_err config_users_set_list(struct config *c, const char *key, char *const *items, uint32_t count,
@@ -294,7 +300,7 @@ static void resolve_password(struct config *c, struct user_draft *u,
                              config_password_reader read_password)
 {
     char key[CONFIG_USER_NAME_MAX + CONFIG_VARIABLE_MAX];
-    if (u->password_at.from.len == 0 && c->mqtt.client_ca == NULL)
+    if (u->password_at.from.len == 0 && c->mqtt.client_ca == NULL && !u->is_disabled)
         config_fault(c, &u->named,
                      CONFIG_USERS_KEY ".%s: has no password; write password, password_file or "
                                       "password_hash, or add the user to mqtt.password_file",
@@ -324,7 +330,8 @@ void config_users_build(struct config *c, const struct hub_namespace *ns,
         resolve_password(c, u, read_password);
         write_acl(c, ns, u, &acl);
         const struct password_hash *password = u->password_at.from.len != 0 ? &u->password : NULL;
-        bool added = mqtt_users_add(table, dun_slice_str(u->name), password, dun_buf_view(&acl));
+        bool added = mqtt_users_add(table, dun_slice_str(u->name), password, dun_buf_view(&acl),
+                                    u->is_disabled);
         DUN_ASSERT(added);
     }
     dun_buf_deinit(&acl);

@@ -317,12 +317,14 @@ static void take_user_fields(const struct file *f, const char *prefix, const yam
 
 static void take_user(const struct file *f, const char *name, const yaml_node_t *map)
 {
-    static const char *const fields[] = {"password", "password_file", "password_hash", "acl", NULL};
+    static const char *const fields[] = {"password", "password_file", "password_hash",
+                                         "disabled", "acl",           NULL};
     static const char *const rights[] = {"subscribe", "publish", NULL};
     static const char acl_form[] = "acl: {subscribe: [FILTER], publish: [FILTER]}";
     char key[USER_KEY_MAX];
     (void)snprintf(key, sizeof key, CONFIG_USERS_KEY ".%s", name);
-    take_user_fields(f, key, map, fields, "password, password_file, password_hash or acl");
+    take_user_fields(f, key, map, fields,
+                     "password, password_file, password_hash, disabled or acl");
     const yaml_node_t *acl = value_of(f, map, "acl");
     if (acl == NULL) return;
     const struct config_source at = source_of(f, acl);

@@ -194,6 +194,7 @@ static void write_users(struct json_obj *o)
     write_reference(o, "Map", "");
     write_raw(o, "additionalProperties",
               ONLY "{\"password\":" VALUE ",\"password_file\":" VALUE ",\"password_hash\":" VALUE
+                   ",\"disabled\":{\"$ref\":\"#/definitions/Bool\"}"
                    ",\"acl\":" ONLY "{\"subscribe\":" FILTERS ",\"publish\":" FILTERS "}}}}");
 #undef VALUE
 #undef FILTERS

@@ -129,6 +129,7 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
         {USERS("'': {password: hunter2}"), "is no user name"},
         {USERS("\"a\\n\": {password: hunter2}"), "is no user name"},
         {USERS("a: {}"), "mqtt.users.a: has no password"},
+        {USERS("a: {disabled: hunter2}"), "mqtt.users.a.disabled: write true or false"},
         {USERS("a: {password: ''}"), "is empty"},
         {USERS("a: {password: '{{ hunter2 }}'}"), "unrendered template"},
         {USERS("a: {password: x, hunter2}"), "has an unknown key"},
@@ -252,8 +253,11 @@ static void a_reload_applies_the_users_of_the_same_namespace(void **state)
 static void tables_differ_by_name_password_and_acl(void **state)
 {
     static const char *const t[] = {
-        USERS("b: {password: y}, a: {password: x}"), USERS("a: {password: x}"),
-        USERS("a: {password: x}, c: {password: y}"), USERS("a: {password: x}, b: {password: z}"),
+        USERS("b: {password: y}, a: {password: x}"),
+        USERS("a: {password: x}"),
+        USERS("a: {password: x}, c: {password: y}"),
+        USERS("a: {password: x}, b: {password: z}"),
+        USERS("a: {password: x}, b: {password: y, disabled: true}"),
         USERS("a: {password: x}, b: {password: y, acl: {publish: [a]}}")};
     (void)state;
     assert_string_equal(configure(&c, USERS("a: {password: x}, b: {password: y}"), no_variables),

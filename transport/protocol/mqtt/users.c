@@ -11,7 +11,7 @@
 struct user {
     struct dun_map_node node;
     struct password_hash password;
-    bool has_password;
+    bool has_password, is_disabled;
     size_t name_len, acl_len;
     uint8_t text[]; /* the name, and then the ACL */
 };
@@ -69,11 +69,14 @@ struct mqtt_users *mqtt_users_create(void)
 }
 
 bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
-                    const struct password_hash *password, struct dun_slice acl)
+                    const struct password_hash *password, struct dun_slice acl, bool is_disabled)
 {
     if (name.len == 0 || find_user(users, name) != NULL) return false;
     struct user *u = dun_malloc(sizeof *u + name.len + acl.len);
-    *u = (struct user){.has_password = password != NULL, .name_len = name.len, .acl_len = acl.len};
+    *u = (struct user){.has_password = password != NULL,
+                       .name_len = name.len,
+                       .is_disabled = is_disabled,
+                       .acl_len = acl.len};
     if (password != NULL) u->password = *password;
     memcpy(u->text, name.data, name.len);
     if (acl.len != 0) memcpy(u->text + name.len, acl.data, acl.len);
@@ -117,11 +120,17 @@ bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b)
     DUN_MAP_EACH (u, &a->by_name, struct user, node) {
         const struct user *other = find_user(b, name_of(u));
         if (other == NULL || !dun_slice_eq(acl_of(u), acl_of(other)) ||
-            u->has_password != other->has_password ||
+            u->has_password != other->has_password || u->is_disabled != other->is_disabled ||
             memcmp(&u->password, &other->password, sizeof u->password) != 0)
             return false;
     }
     return true;
+}
+
+bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice name)
+{
+    const struct user *u = find_user(users, name);
+    return u != NULL && u->is_disabled;
 }
 
 enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,

@@ -18,13 +18,15 @@ struct mqtt_users *mqtt_users_create(void); /* with one reference */
 /* Copies its arguments. Returns false if @name is empty, or is in the table already. A user whose
  * @password is NULL can log in only with a certificate. */
 bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
-                    const struct password_hash *password, struct dun_slice acl);
+                    const struct password_hash *password, struct dun_slice acl, bool is_disabled);
 const struct mqtt_users *mqtt_users_ref(const struct mqtt_users *users);
 void mqtt_users_unref(const struct mqtt_users *users);
 
 uint64_t mqtt_users_hash(struct dun_slice name); /* for a map of the configured names */
 size_t mqtt_users_count(const struct mqtt_users *users);
 bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
+/* A disabled user may not log in by any means. mqtt_users_check() does not look at this. */
+bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice name);
 
 enum mqtt_user_verdict { MQTT_USER_UNKNOWN, MQTT_USER_WRONG_PASSWORD, MQTT_USER_GRANTED };
 
