@@ -24,6 +24,7 @@
 #include "transport/protocol/admin/status.h"
 #include "transport/protocol/admin/stop_poll.h"
 #include "transport/protocol/api/api_drain.h"
+#include "transport/tls/tls_server.h"
 
 enum {
     WORKER_ITEMS_MAX = 1 << 16,
@@ -63,9 +64,11 @@ struct worker {
     struct backends backends;
     struct tickets tickets; /* of the first worker */
     uint32_t drain_each;
-    uint64_t drain_ms;  /* when the stop began */
-    uint64_t served_ns; /* when part (1) of a turn ended last */
-    uint64_t ticked_ms; /* when the tick ran last; 0: never, or it put the deadlines off */
+    uint64_t drain_ms;     /* when the stop began */
+    uint64_t served_ns;    /* when part (1) of a turn ended last */
+    uint64_t ticked_ms;    /* when the tick ran last; 0: never, or it put the deadlines off */
+    uint64_t tls_loads;    /* as take_reload() saw them last */
+    bool has_new_settings; /* since then */
     bool draining, stopping, drained;
 };
 
@@ -431,8 +434,11 @@ static void handle(struct worker *w, struct inbox_item *item)
     switch ((enum worker_item)item->type) {
     case WORKER_COMMITS: hub_deliver(&w->hub, b->msgs, b->count); return;
     case WORKER_REPLIES:
-    case WORKER_HEARD:
-    case WORKER_SETTINGS: worker_ops_receive(&w->ops, &w->hub, item); return;
+    case WORKER_HEARD: worker_ops_receive(&w->ops, &w->hub, item); return;
+    case WORKER_SETTINGS:
+        w->has_new_settings = true;
+        worker_ops_receive(&w->ops, &w->hub, item);
+        return;
     case WORKER_RESYNC: on_resync(w, item->ptr); return;
     case WORKER_MISSED: on_missed(w); return;
     case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
@@ -459,6 +465,17 @@ static void take_inbox(void *worker)
         if (!w->stopping) handle(w, &items[i]);
         mail_drop_for_worker(&items[i]);
     }
+}
+
+/* A reload may replace the files of TLS only after the new settings have arrived here. */
+static bool take_reload(void *ctx)
+{
+    struct worker *w = DUN_CONTAINER(ctx, struct worker, ops);
+    uint64_t loads = w->l->config.tls == NULL ? 0 : tls_server_loads(w->l->config.tls);
+    bool changed = w->has_new_settings || loads != w->tls_loads;
+    w->has_new_settings = false;
+    w->tls_loads = loads;
+    return changed;
 }
 
 /* ---- life ---- */
@@ -501,6 +518,8 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     ops.has_hung_up = conns_has_hung_up;
     ops.read_ahead = conns_read_ahead;
     ops.take_certificate = conns_take_certificate;
+    ops.find_revoked = conns_find_revoked;
+    ops.take_reload = take_reload;
     ops.limit_unsent = conns_limit_unsent;
     ops.allow_silence = conns_allow_silence;
     hub_init(&w->hub, &lc->session, l->store, &ops, (uint8_t)index, loop_random());

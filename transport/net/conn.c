@@ -490,6 +490,11 @@ bool conns_take_certificate(struct session *s, struct dun_buf *name)
     return stream->ops->take_certificate != NULL && stream->ops->take_certificate(stream, name);
 }
 
+const char *conns_find_revoked(struct session *s)
+{
+    return stream_find_revoked(&DUN_CONTAINER(s, struct conn, session)->stream);
+}
+
 void conns_limit_unsent(struct session *s, uint32_t bytes)
 {
     (void)setsockopt(conns_socket(s), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);

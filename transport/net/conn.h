@@ -83,6 +83,7 @@ bool conns_read_ahead(struct session *s);                             /* see hub
 void conns_limit_unsent(struct session *s, uint32_t bytes);           /* see hub_ops.limit_unsent */
 void conns_allow_silence(struct session *s, uint32_t ms);             /* see hub_ops */
 bool conns_take_certificate(struct session *s, struct dun_buf *name); /* see hub_ops */
+const char *conns_find_revoked(struct session *s);                    /* see hub_ops */
 /* Ends @s but not its connection, which goes on with a duplicate of the socket. */
 void conns_release(struct session *s);
 /* Lets idle streams give memory back. Call it once a second. */

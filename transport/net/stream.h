@@ -12,6 +12,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct dun_blob;
 struct dun_buf;
 
 struct stream {
@@ -21,12 +22,13 @@ struct stream {
         void *state;      /* the ops' own; NULL at first */
         uint64_t records; /* stream_ktls has only this: how many the kernel has sent */
     };
-    int fd;            /* non-blocking */
-    bool begun : 1;    /* the handshake of TLS is complete */
-    bool answered : 1; /* the server has sent its part of the handshake */
-    bool partial;      /* the ops' own */
-    bool certified;    /* as in struct session */
-    bool holds;        /* it has input that did not fit in; the socket will not tell */
+    struct dun_blob *fingerprints; /* of the certificate that was taken (tls_crl.h); NULL: none */
+    int fd;                        /* non-blocking */
+    bool begun : 1;                /* the handshake of TLS is complete */
+    bool answered : 1;             /* the server has sent its part of the handshake */
+    bool partial;                  /* the ops' own */
+    bool certified;                /* as in struct session */
+    bool holds;                    /* it has input that did not fit in; the socket will not tell */
 };
 
 struct stream_ops {
@@ -49,6 +51,9 @@ struct stream_ops {
 extern const struct stream_ops stream_tcp;
 extern const struct stream_ops stream_tls;  /* its carrier is a struct tls_listener */
 extern const struct stream_ops stream_ktls; /* what an idle stream_tls may become */
+
+/* As in struct hub_ops, for a stream with any ops. */
+const char *stream_find_revoked(const struct stream *s);
 
 struct tls_keys;
 /* What a stream_tls becomes after its handshake, unless the kernel is to take it. Its reads need

@@ -1,6 +1,8 @@
 /* transport/net/stream_tcp.c: plain TCP, see stream.h. */
 #include "transport/net/stream.h"
 
+#include "base/blob.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
@@ -80,6 +82,7 @@ static void tcp_shut(struct stream *s)
 
 void stream_tcp_close(struct stream *s)
 {
+    dun_blob_unref(s->fingerprints);
     close(s->fd);
 }
 

@@ -5,6 +5,7 @@
  * (3) Most connections leave OpenSSL right after their handshake; see leave_openssl(). */
 #include "transport/net/stream.h"
 
+#include "base/blob.h"
 #include "transport/net/listen.h"
 #include "transport/tls/tls_keys.h"
 #include "transport/tls/tls_server.h"
@@ -14,7 +15,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <time.h>
-#include <unistd.h>
 
 enum { RECORD_MAX = 16 * 1024 };
 
@@ -110,8 +110,19 @@ static bool tls_take_certificate(struct stream *s, struct dun_buf *name)
 {
     if (!s->certified || !listener_of(s)->profile->is_strict) return false;
     tls_server_identify(ssl_of(s), name);
+    /* They are kept even without revocation lists, because a reload may bring the first. */
+    struct dun_buf fingerprints = {0};
+    tls_server_fingerprints(ssl_of(s), &fingerprints);
+    dun_blob_set(&s->fingerprints, dun_buf_view(&fingerprints));
+    dun_buf_deinit(&fingerprints);
     s->certified = false;
     return true;
+}
+
+const char *stream_find_revoked(const struct stream *s)
+{
+    if (s->fingerprints == NULL) return NULL;
+    return tls_server_find_revoked(listener_of(s), dun_blob_slice(s->fingerprints));
 }
 
 /* ---- input ---- */
@@ -202,7 +213,7 @@ static void tls_rest(struct stream *s)
 static void tls_close(struct stream *s)
 {
     if (s->state != NULL) tls_server_end(ssl_of(s));
-    close(s->fd);
+    stream_tcp_close(s);
 }
 
 const struct stream_ops stream_tls = {.read = tls_read,

@@ -4,6 +4,7 @@
 #include "cluster/format.h"
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
+#include "transport/protocol/mqtt/lockout.h"
 #include "transport/protocol/mqtt/subscribe.h"
 
 #include <sodium.h>
@@ -161,6 +162,7 @@ static void timer(struct session *s)
     /* A position that stood still would meet the marks of dropped channels, and look like a loss. */
     (void)sub_advance_idle(s);
     if (!w->has_windows) learn_level(w);
+    mqtt_lockout_tick(w);
     mqtt_positions_save(w);
     mqtt_worker_flush(w, true);
     session_wake(s);
