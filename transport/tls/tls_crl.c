@@ -38,7 +38,7 @@ static void add_fingerprint(uint32_t issuer, const ASN1_INTEGER *serial, struct 
     dun_buf_add(out, hash, FINGERPRINT_BYTES);
 }
 
-static void add_certificate(const X509 *cert, struct dun_buf *out)
+void tls_crl_fingerprint(const X509 *cert, struct dun_buf *out)
 {
     add_fingerprint(hash_name(X509_get_issuer_name(cert)), X509_get0_serialNumber(cert), out);
 }
@@ -49,7 +49,7 @@ void tls_crl_fingerprints(const STACK_OF(X509) * chain, struct dun_buf *out)
 {
     for (int i = 0; i < sk_X509_num(chain); i++) {
         X509 *cert = sk_X509_value(chain, i);
-        if (i == 0 || X509_self_signed(cert, 0) != 1) add_certificate(cert, out);
+        if (i == 0 || X509_self_signed(cert, 0) != 1) tls_crl_fingerprint(cert, out);
     }
 }
 
@@ -179,7 +179,7 @@ static void sort_revoked(struct tls_crl *crl)
 static bool is_revoked(const struct tls_crl *crl, X509 *authority)
 {
     struct dun_buf own = {0};
-    if (X509_self_signed(authority, 0) != 1) add_certificate(authority, &own);
+    if (X509_self_signed(authority, 0) != 1) tls_crl_fingerprint(authority, &own);
     bool found = tls_crl_find(crl, dun_buf_view(&own)) != NULL;
     dun_buf_deinit(&own);
     return found;
@@ -198,7 +198,7 @@ static bool revoke_next_level(struct tls_crl *crl, STACK_OF(X509) * authorities)
             if (X509_self_signed(below, 0) == 1 || is_revoked(crl, below) ||
                 !tls_certificate_has_issued(above, below))
                 continue;
-            add_certificate(below, &crl->revoked);
+            tls_crl_fingerprint(below, &crl->revoked);
             sort_revoked(crl);
         }
     }

@@ -21,6 +21,7 @@ struct tls_crl *tls_crl_read(const char *path, const char *ca_path,
                              char problem[TLS_CRL_PROBLEM_MAX]);
 void tls_crl_destroy(struct tls_crl *crl); /* NULL is fine */
 
+void tls_crl_fingerprint(const X509 *cert, struct dun_buf *out); /* appends it */
 /* Appends the fingerprints of a verified @chain, which begins with the client's own certificate. */
 void tls_crl_fingerprints(const STACK_OF(X509) * chain, struct dun_buf *out);
 /* Returns NULL, or a static text if one of a chain's @fingerprints is revoked. @crl may be NULL. */

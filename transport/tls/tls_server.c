@@ -124,10 +124,19 @@ static struct dun_slice noted_fingerprints(SSL_SESSION *session)
 
 void tls_server_fingerprints(const SSL *ssl, struct dun_buf *out)
 {
-    if (SSL_session_reused(ssl))
-        dun_buf_slice(out, noted_fingerprints(SSL_get_session(ssl)));
-    else
+    struct dun_slice noted = noted_fingerprints(SSL_get_session(ssl));
+    if (!SSL_session_reused(ssl))
         tls_crl_fingerprints(SSL_get0_verified_chain(ssl), out);
+    else if (noted.len != 0)
+        dun_buf_slice(out, noted);
+    else
+        tls_crl_fingerprint(SSL_get0_peer_certificate(ssl), out);
+}
+
+static bool has_lists(const SSL *ssl)
+{
+    const struct pairs *p = SSL_get_app_data(ssl);
+    return p->of[listener_of(ssl)->index].crl != NULL;
 }
 
 bool tls_server_refuses_now(const SSL *ssl)
@@ -207,7 +216,7 @@ static int on_hello(SSL *ssl, int *alert, void *reordered)
 }
 
 /* A ticket keeps a client's certificate, but not its issuers. So it notes when the first of them
- * ends, and for a strict listener then their fingerprints, because a list may come at any time.
+ * ends, and with revocation lists then their fingerprints. Release 0.4.0 reads only the short note.
  * A resumed session has no chain, and passes its note on. */
 static int on_ticket_made(SSL *ssl, void *arg)
 {
@@ -221,7 +230,7 @@ static int on_ticket_made(SSL *ssl, void *arg)
     }
     struct dun_buf note = {0};
     dun_buf_add(&note, &(uint64_t){htobe64((uint64_t)end_s)}, sizeof(uint64_t));
-    if (listener_of(ssl)->profile->is_strict) tls_crl_fingerprints(chain, &note);
+    if (has_lists(ssl)) tls_crl_fingerprints(chain, &note);
     int ok = SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), note.data, note.len);
     dun_buf_deinit(&note);
     return ok;
@@ -241,7 +250,10 @@ static SSL_TICKET_RETURN on_ticket_read(SSL *ssl, SSL_SESSION *session, const un
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     if (SSL_SESSION_get0_ticket_appdata(session, &data, &len) == 1 && len >= sizeof note)
         memcpy(&note, data, sizeof note);
-    if (tls_server_find_revoked(listener_of(ssl), noted_fingerprints(session)) != NULL)
+    struct dun_slice noted = noted_fingerprints(session);
+    bool predates_lists =
+        has_lists(ssl) && noted.len == 0 && SSL_SESSION_get0_peer(session) != NULL;
+    if (predates_lists || tls_server_find_revoked(listener_of(ssl), noted) != NULL)
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     return be64toh(note) > dun_clock_wall_s() ? SSL_TICKET_RETURN_USE_RENEW
                                               : SSL_TICKET_RETURN_IGNORE_RENEW;
@@ -424,8 +436,6 @@ static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, uint32_t profile)
     }
     sk_X509_pop_free(all, X509_free);
     memcpy(p->of[profile].authorities, sum, sizeof sum);
-    /* The tickets of release 0.4.0 have no fingerprints, and it cannot read the end in ours. */
-    if (p->server->listeners[profile].profile->is_strict) sum[0] ^= 1;
     /* The lengths differ, so the listeners share no ticket even if they have the same authorities. */
     return ok && SSL_CTX_set_session_id_context(ctx, sum, (unsigned)sizeof sum - profile) == 1;
 }

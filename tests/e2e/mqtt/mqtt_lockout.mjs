@@ -139,7 +139,10 @@ story('a first list closes a device at a voter and an edge, drops its will, and 
     }
     await at.logged(/ mqtt_certificate_refused .*subject="\/CN=stolen" why="the certificate is revoked" .*mqtt\.crl_file/);
     assert.equal((await logIn(at, namesake.pem)).code, 0);
-    assert.ok((await logIn(at, { session: bystander.ticket })).resumed);
+    // A ticket from before the first list does not name its chain, so the device shows that once more.
+    const renewed = await logIn(at, { ...honest.pem, session: bystander.ticket });
+    assert.deepEqual([renewed.resumed, renewed.code], [false, 0]);
+    await resume(at, at, honest.pem);
   }
 });
 
