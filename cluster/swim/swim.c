@@ -363,7 +363,8 @@ uint64_t swim_silence_ms(const struct swim *s, uint64_t now_ms, const char *name
     const struct swim_node *n = swim_member_get(s, dun_slice_str(name));
     if (n == s->self && boot == n->claim.boot) return 0;
     uint64_t heard_ms = n == NULL ? 0 : boot == n->claim.boot ? n->heard_ms : n->earlier_heard_ms;
-    if (heard_ms != 0) return now_ms - heard_ms;
+    /* Its last packet was under way for a while, and may have arrived after its death. */
+    if (heard_ms != 0) return now_ms - heard_ms + swim_trip_ms(n) + s->config.probe_timeout_ms;
     uint64_t known_ms = now_ms - s->start_ms;
     return (known_ms < s->config.dead_reclaim_ms ? known_ms : s->config.dead_reclaim_ms) +
            BEFORE_START_MS;

@@ -182,5 +182,5 @@ static void late_wills(struct world *w)
 
 bool sim_late_wills(bool trace)
 {
-    return world_tell(late_wills, 24, trace);
+    return world_tell(late_wills, 32, trace);
 }
