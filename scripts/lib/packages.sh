@@ -57,7 +57,7 @@ packages_test=(
     "${packages_first[@]}"
     clang libclang-rt-dev gcovr spin
     libhttp-parser-dev # the releases that the upgrade tests build know no llhttp
-    netcat-openbsd nftables nginx
+    netcat-openbsd nftables nginx libnginx-mod-stream
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
     chromium
     mosquitto-clients python3-paho-mqtt # real clients of MQTT
