@@ -14,8 +14,9 @@ function findProgram() {
   return process.env.DUN_MOSQUITTO ?? folders.map((folder) => join(folder, 'mosquitto')).find(existsSync);
 }
 
-/** It drops no message for lack of room, and gives overlapping filters a copy each in MQTT 3.1.1 too. */
-export async function startMosquitto() {
+/** It drops no message for lack of room, and gives overlapping filters a copy each in MQTT 3.1.1 too.
+ *  @more: further lines of its configuration, such as a bridge's. */
+export async function startMosquitto(more = []) {
   const program = findProgram();
   assert.ok(program, 'mosquitto is missing; scripts/test --second gets it');
   const port = await freePort();
@@ -30,6 +31,7 @@ export async function startMosquitto() {
     'connection_messages false',
     // Root would become another user, and the kernel would then no longer end it with the test.
     `user ${userInfo().username}`,
+    ...more,
   ];
   writeFileSync(file, `${settings.join('\n')}\n`);
   const server = run(program, ['-c', file]);
