@@ -41,6 +41,9 @@ export const RULES = {
   'an MQTT connection went back to an earlier message': 'reordered',
   'a publish with QoS 2 was committed twice': 'duplicated',
   'a retained presence is wrong': 'misled',
+  "a device's events do not alternate": 'misled',
+  "a device's last event is wrong": 'misled',
+  'a connection had no events': 'lost',
 };
 
 const PROBLEMS_MAX = 200;

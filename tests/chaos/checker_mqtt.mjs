@@ -7,13 +7,21 @@
 // (3) At the end, the retained presence of a connected device is "online", and that of a dead one "offline".
 // (4) If a majority loses its memory, (1) and (2) do not hold for the messages of that time, and the presence of a dead
 //     device may be gone. It must never be "online".
+// (5) A device's connection events alternate, none is missing, and the last agrees with its presence. A repeated delivery
+//     has the same packet identifier, which tells it from a second event. After a loss of memory, the check of each
+//     device begins anew with its next event.
+const UNKNOWN = 'unknown';
+const EVENT_OF = { online: 'connected', offline: 'disconnected' };
+
 export class MqttChecker {
   acked = []; // { topic, n, sentAt, during }
   deliveries = 0;
   #streams = new Map(); // who, topic -> { who, topic, got, last, sentAt, previous }
   #packetIds = new Map(); // topic, n, filters -> the packet identifiers of a message with QoS 2
-  #devices = new Map(); // who -> { ends, onlineAt }
+  #devices = new Map(); // who -> { ends, onlineAt, onlines }
   #retained = new Map(); // who -> state
+  #events; // who -> { last, beginnings }; undefined unless the run has connection events
+  #eventIds = new Set();
   #losses = []; // { from, to }: when the messages were sent that a loss of memory excuses
   #safeUntil = -Infinity; // Every subscriber is past the messages that were sent until then.
 
@@ -28,8 +36,15 @@ export class MqttChecker {
       for (const topic of topics) this.#streams.set(`${who} ${topic}`, { who, topic, got: new Set(), last: 0, sentAt: -Infinity });
   }
 
+  /** @watcher gets all connection events. It also gets @topic, so that wentOn() waits until it has caught up. */
+  expectEvents(watcher, topic) {
+    this.#events = new Map();
+    this.expect([watcher], [topic]);
+  }
+
   majorityLost() {
     this.#losses.push({ from: this.#safeUntil, to: Infinity });
+    for (const device of this.#events?.values() ?? []) device.last = UNKNOWN;
   }
 
   /** All peers have been well since @from, and at @now silentSince(@from) is empty. */
@@ -72,7 +87,21 @@ export class MqttChecker {
 
   /** The "online" of @who was acknowledged at @t. Its presence at the end of the run must be @ends. */
   online({ who, ends, t }) {
-    this.#devices.set(who, { ends, onlineAt: t });
+    this.#devices.set(who, { ends, onlineAt: t, onlines: (this.#devices.get(who)?.onlines ?? 0) + 1 });
+  }
+
+  event({ who, event, timeMs, packetId, gap }) {
+    const id = `${who} ${event} at ${timeMs}, as packet ${packetId}`;
+    if (this.#eventIds.has(id)) return;
+    this.#eventIds.add(id);
+    const hasForgotten = this.#losses.length > 0;
+    if (!this.#events.has(who)) this.#events.set(who, { last: hasForgotten ? UNKNOWN : 'disconnected', beginnings: 0 });
+    if (this.#losses.at(-1)?.to === Infinity) return;
+    const device = this.#events.get(who);
+    if (gap && !hasForgotten) this.problem('told of a gap, but nothing was lost', id);
+    if (event === device.last) this.problem("a device's events do not alternate", id);
+    if (event === 'connected') device.beginnings++;
+    device.last = event;
   }
 
   retained({ who, state }) {
@@ -99,6 +128,18 @@ export class MqttChecker {
       const mayBeGone = ends === 'offline' && this.#losses.some(({ to }) => onlineAt <= to);
       if (state === ends || (state === undefined && mayBeGone)) continue;
       found.push(['a retained presence is wrong', `${who} is ${state ?? 'missing'}, not ${ends}`]);
+    }
+    return this.#events === undefined ? found : [...found, ...this.#unsettledEvents()];
+  }
+
+  #unsettledEvents() {
+    const found = [];
+    for (const [who, { ends, onlineAt, onlines }] of this.#devices) {
+      const { last, beginnings } = this.#events.get(who) ?? {};
+      if (last === UNKNOWN || (last === undefined && this.#losses.some(({ to }) => onlineAt <= to))) continue;
+      if (last !== EVENT_OF[ends]) found.push(["a device's last event is wrong", `${who} is ${ends}, after ${last ?? 'no event'}`]);
+      else if (beginnings < onlines && this.#losses.length === 0)
+        found.push(['a connection had no events', `${who} was online ${onlines} times, and announced ${beginnings} times`]);
     }
     return found;
   }

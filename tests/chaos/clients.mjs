@@ -6,14 +6,14 @@
 // slow {id, ms, failures}: an ack came late;
 // fault {text}; filled {}: see fill(); end {}: nothing new will be published, nor read. All carry t,
 // the machine's clock. MQTT's devices have their own: mqtt_ack {topic, n, sentAt, qos}; mqtt_got {the same, who,
-// connection, filters, packetId, gap}; mqtt_online {who, ends}; mqtt_retained {who, state}; mqtt_error {who, message},
-// only for the log.
+// connection, filters, packetId, gap}; mqtt_online {who, ends}; mqtt_retained {who, state}; mqtt_event {who, event, reason,
+// timeMs, packetId, gap}; mqtt_error {who, message}, only for the log.
 import { createInterface } from 'node:readline';
 import { dunlin } from '../e2e/lib/env.mjs';
 import { sleep } from '../e2e/lib/wait.mjs';
 import { NETWORK } from '../lab/config.mjs';
 import { Chance, now } from './clock.mjs';
-import { API_HEADERS, API_KEY } from './peer.mjs';
+import { API_HEADERS, API_KEY, EVENTS_TOPIC } from './peer.mjs';
 import { Workers } from './workers.mjs';
 
 const SDK_EACH = 4; // channels of one SDK client
@@ -88,7 +88,10 @@ export class Clients extends Workers {
   #devices() {
     const { seed, store } = this.run.options;
     this.run.checker.mqtt.expect(TRAVELLERS, TRAVELLERS.map((who) => `load/${who}`));
-    return this.#worker('mqtt', 'mqtt', { travellers: TRAVELLERS, roamMs: ROAM_MS, seed, mayForget: store !== 'always', splitsFilters: true });
+    const watcher = { who: 'watcher', events: EVENTS_TOPIC, topic: `load/${TRAVELLERS[0]}` };
+    this.run.checker.mqtt.expectEvents(watcher.who, watcher.topic);
+    const task = { travellers: TRAVELLERS, roamMs: ROAM_MS, seed, mayForget: store !== 'always', splitsFilters: true, watcher };
+    return this.#worker('mqtt', 'mqtt', task);
   }
 
   /** The MQTT devices that stay at one peer die. home() brings new ones. */

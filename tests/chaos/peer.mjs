@@ -12,7 +12,9 @@ import { UPLINKS } from './uplink.mjs';
 export const API_KEY = 'the-API-key-of-chaos';
 export const API_HEADERS = { 'X-API-Key': API_KEY };
 export const FALSE_DISK = join(binDir, 'false_disk.so'); // records what a power cut would leave
-const MQTT = ['--set', 'mqtt.namespace=@mqtt', '--set', 'namespaces.@mqtt.history_size=20000'];
+export const EVENTS_TOPIC = '$SYS/connections';
+const MQTT_KEYS = ['mqtt.namespace=@mqtt', `mqtt.events_topic=${EVENTS_TOPIC}`, 'namespaces.@mqtt.history_size=20000'];
+const MQTT = MQTT_KEYS.flatMap((key) => ['--set', key]);
 
 export class Peer {
   /** @hasDisk: the peer gets a data directory, unless the run keeps everything in memory. */

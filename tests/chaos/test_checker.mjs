@@ -83,6 +83,20 @@ function presence({ mqtt }, ends, state) {
   if (state !== undefined) mqtt.retained({ who: 'd', state });
 }
 
+/** The device d gets the events in @signs: + is "connected", and - is "disconnected". Event i is packet i. */
+function announce({ mqtt }, signs, more) {
+  for (const [i, sign] of [...signs].entries())
+    mqtt.event({ who: 'd', event: sign === '+' ? 'connected' : 'disconnected', timeMs: 0, packetId: i, ...more?.[i] });
+}
+
+/** The device d has the events in @signs, and the right presence @ends. */
+function withEvents(c, ends, signs, more) {
+  c.mqtt.expectEvents('watcher', 'other');
+  presence(c, ends, ends);
+  announce(c, signs, more);
+  return c;
+}
+
 /** A majority lost its memory between the times @from and @to. */
 function forgot(c, from, to) {
   c.mqtt.wentOn(from, from);
@@ -109,6 +123,19 @@ const MQTT_STORIES = [
   ['a dead device may be missing then', (c) => presence(forgot(c, 1, 3), 'offline'), [0, 0, 0]],
   ['but not online', (c) => presence(forgot(c, 1, 3), 'offline', 'online'), [0, 0, 0, 1]],
   ['nor missing if it came later', (c) => presence(forgot(c, 0, 1), 'offline'), [0, 0, 0, 1]],
+  ['events alternate', (c) => withEvents(c, 'online', '+-+'), [0, 0, 0]],
+  ['their deliveries may be repeated', (c) => withEvents(c, 'offline', '+--', { 2: { packetId: 1 } }), [0, 0, 0]],
+  ['but a connection ends only once', (c) => withEvents(c, 'offline', '+--'), [0, 0, 0, 1]],
+  ['and ends before the next begins', (c) => withEvents(c, 'online', '++'), [0, 0, 0, 1]],
+  ['and begins before it ends', (c) => withEvents(c, 'online', '-+'), [0, 0, 0, 1]],
+  ['the last event agrees with the presence', (c) => withEvents(c, 'offline', '+'), [0, 0, 0, 1]],
+  ['a device needs an event', (c) => withEvents(c, 'offline', ''), [0, 0, 0, 1]],
+  ['and so does each of its connections', (c) => presence(withEvents(c, 'online', '+'), 'online'), [1, 0, 0]],
+  ['events have no gap', (c) => withEvents(c, 'online', '+', { 0: { gap: true } }), [0, 0, 0, 1]],
+  ['a loss of memory may take the last event', (c) => forgot(withEvents(c, 'offline', '+'), 1, 3), [0, 0, 0]],
+  ['or one between others', (c) => announce(forgot(withEvents(c, 'online', '+'), 1, 3), '+', { 0: { timeMs: 4 } }), [0, 0, 0]],
+  ['but later events alternate', (c) => withEvents(forgot(c, 0, 1), 'online', '++'), [0, 0, 0, 1]],
+  ['and the last of them counts', (c) => withEvents(forgot(c, 0, 1), 'offline', '+'), [0, 0, 0, 1]],
 ].map(([name, play, want]) => [
   `MQTT: ${name}`,
   (c) => {

@@ -23,5 +23,6 @@ export function testify(event, { checker, report, often = () => true, roams = ()
   else if (e === 'mqtt_ack') checker.mqtt.ack(event);
   else if (e === 'mqtt_got') checker.mqtt.delivered(event);
   else if (e === 'mqtt_online') checker.mqtt.online(event);
+  else if (e === 'mqtt_event') checker.mqtt.event(event);
   else if (e === 'mqtt_retained') checker.mqtt.retained(event);
 }

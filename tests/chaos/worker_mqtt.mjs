@@ -2,6 +2,7 @@
 // Travellers have persistent sessions, publish to three topics each, subscribe to all those topics, and change peers.
 // With task.splitsFilters, most of them have several filters, of which one matches each topic.
 // Mortals stay at one peer for one fault, and then vanish without a DISCONNECT.
+// With task.watcher, one more persistent session reports the cluster's connection events.
 import { createRequire } from 'node:module';
 import { sleep } from '../e2e/lib/wait.mjs';
 import { Chance, now } from './clock.mjs';
@@ -16,6 +17,7 @@ const NOT_FOUND = 0x92; // A PUBCOMP may have this reason if its PUBREL was repe
 const LEAVES = ['a', 'b', 'c/d'];
 const SPLIT_FILTERS = [...task.travellers.map((who) => `load/${who}/a`), 'load/+/b', 'load/+/c/#'];
 const RETAINED = { qos: 1, retain: true };
+const PERSISTENT = { clean: false, properties: { sessionExpiryInterval: 7 * 86_400 } };
 
 const chance = new Chance(task.seed);
 let stopping = false;
@@ -54,7 +56,7 @@ class Traveller {
     this.qos = 1 + ((i >> 1) % 2);
     this.stayMs = task.roamMs.map((ms) => (i < 4 ? ms : 10 * ms));
     this.filters = task.splitsFilters && i % 3 !== 0 ? SPLIT_FILTERS : ['load/#'];
-    const client = device(this.who, i, 'online', { clean: false, properties: { sessionExpiryInterval: 7 * 86_400 } });
+    const client = device(this.who, i, 'online', PERSISTENT);
     this.client = client;
     // MQTT.js emits 'connect' only after it has repeated its publishes, and messages may come before that.
     client.on('packetreceive', ({ cmd }) => cmd === 'connack' && this.connection++);
@@ -122,6 +124,33 @@ async function watchPresence() {
   }
 }
 
+/** Resolves when it has subscribed. It uses MQTT 5, which reports gaps. */
+function watchEvents({ who, events, topic }) {
+  const client = connect(1, { clientId: who, ...PERSISTENT });
+  const filters = [events, `${topic}/#`];
+  let connection = 0;
+  let isSubscribed = false;
+  client.on('packetreceive', ({ cmd }) => cmd === 'connack' && connection++);
+  client.on('error', ({ message }) => say('mqtt_error', { who, message }));
+  client.on('message', (name, payload, { messageId, properties }) => {
+    const delivery = { packetId: messageId, gap: properties?.userProperties?.['dunlin-gap'] !== undefined };
+    const body = JSON.parse(payload);
+    if (name !== events) say('mqtt_got', { who, connection, filters: filters.length, ...body, ...delivery });
+    else if (body.client_id !== who)
+      say('mqtt_event', { who: body.client_id, event: body.event, reason: body.reason, timeMs: body.time_ms, ...delivery });
+  });
+  return new Promise((resolve) => {
+    client.on('connect', () => {
+      if (isSubscribed && !task.mayForget) return;
+      client.subscribe(filters, { qos: 1 }, (error) => {
+        isSubscribed ||= !error;
+        if (isSubscribed) resolve();
+      });
+    });
+  });
+}
+
+if (task.watcher !== undefined) await watchEvents(task.watcher);
 const travellers = task.travellers.map((who, i) => new Traveller(who, i));
 const publishing = setInterval(() => travellers.forEach((one) => one.publish()), PUBLISH_EVERY_MS);
 populate();
