@@ -38,6 +38,9 @@ export function duration(ms) {
   return `${Number((ms / size).toFixed(ms / size < 10 ? 1 : 0))} ${name}`;
 }
 
+/** @param {number} seconds */
+export const age = (seconds) => (seconds === 0 ? 'under 1 s' : duration(seconds * 1000));
+
 /** @param {number} ms since 1970 */
 export function time(ms) {
   const date = new Date(ms);

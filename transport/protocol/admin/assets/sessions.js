@@ -1,7 +1,7 @@
 // The largest backlogs of MQTT sessions, and the largest users of the state.
 import { call, may, messageOf, scopeNote } from './api.js';
 import { bar, byId, el, heading, table, update } from './dom.js';
-import { bytes, count, duration, number } from './format.js';
+import { age, bytes, count, number } from './format.js';
 
 /**
  * @typedef {object} Usage
@@ -20,21 +20,12 @@ let isAsking = false;
 /** @param {import('./dom.js').Child[]} children */
 const card = (...children) => el('section.card', {}, ...children);
 
-/** @param {number} seconds */
-const age = (seconds) => (seconds === 0 ? 'under 1 s' : duration(seconds * 1000));
-
-/**
- * @param {number} size
- * @param {number} total
- */
-const memory = (size, total) => el('div.memory', {}, bytes(size), bar(size / total));
-
 /** @param {Usage} usage */
 function backlogsOf({ node, owed_messages: messages, owed_bytes: total, backlogs, last_loss: loss }) {
-  const rows = backlogs.map((it) => [el('bdi.name', {}, it.filter), number(it.subscribers), number(it.messages), memory(it.bytes, total), age(it.behind_s)]);
+  const rows = backlogs.map((it) => [el('bdi.name', {}, it.filter), number(it.subscribers), number(it.messages), bytes(it.bytes), age(it.behind_s)]);
   return card(
     heading('Largest backlogs', `${count(messages, 'message')}, ${bytes(total)} at ${node}`),
-    rows.length > 0 ? table(['Filter', 'Subscribers#', 'Messages#', 'Memory', 'Behind'], rows) : el('p.empty', {}, 'No message waits for an MQTT session.'),
+    rows.length > 0 ? table(['Filter', 'Subscribers#', 'Messages#', 'Memory#', 'Behind'], rows) : el('p.empty', {}, 'No message waits for an MQTT session.'),
     loss && el('p.warning', {}, '“', el('bdi', {}, loss.filter), `” last lost a message to ${loss.cause} ${age(loss.ago_s)} ago.`),
   );
 }
@@ -43,7 +34,7 @@ function backlogsOf({ node, owed_messages: messages, owed_bytes: total, backlogs
 function usersOf({ state_bytes: total, state_bytes_max: limit, users }) {
   const rows = users.map(({ user, bytes: size, refused }) => [
     user ? el('bdi.name', {}, user) : el('span.muted', {}, user === '' ? 'anonymous' : 'values of no MQTT user'),
-    memory(size, limit),
+    el('div.memory', {}, bytes(size), bar(size / limit)),
     refused ? el('span.pill.warning', {}, 'refused') : 'allowed',
   ]);
   return card(
