@@ -1,7 +1,7 @@
-/* transport/presence/client_index.c: two chained hash tables over arrays of entries.
+/* transport/presence/client_index.c: chained hash tables over arrays of entries.
  * Why not dun_map: two nodes, a list of the user's clients and an allocation would add over 80
- * bytes to each connection. With 32-bit links it is about 15, or 30 with users. The hash is keyed, because users
- * choose their names. */
+ * bytes to each connection. With 32-bit links it is about 15, and 15 more for each kind of name.
+ * The hash is keyed, because users choose their names. */
 #include "transport/presence/client_index.h"
 
 #include "transport/presence/state.h"
@@ -9,20 +9,23 @@
 enum { CAPACITY_MIN = 64, ENTRIES_PER_BUCKET = 2 };
 
 /* Doubly linked, because one user may have thousands of clients. */
-struct user_link {
+struct name_link {
     uint32_t next, prev;
-    uint32_t hash; /* 0: anonymous or free, and in no chain */
+    uint32_t hash; /* 0: nameless or free, and in no chain */
 };
 
 struct client_names {
     char id_text[HUB_CLIENT_ID_MAX];
     struct hub_client who; /* borrows from id_text */
+    struct dun_slice shared[CLIENT_NAME_COUNT];
 };
 
 static void read_names(const struct session *s, struct client_names *out)
 {
     out->who = (struct hub_client){0};
     s->proto->identify(s, out->id_text, &out->who);
+    out->shared[CLIENT_USER] = out->who.user;
+    out->shared[CLIENT_DEVICE] = s->proto->device != NULL ? s->proto->device(s) : dun_slice("", 0);
 }
 
 static bool is_indexed(const struct session *s)
@@ -30,10 +33,10 @@ static bool is_indexed(const struct session *s)
     return s->settled && s->proto->identify != NULL;
 }
 
-static uint32_t hash_user(const struct hub *h, struct dun_slice user)
+static uint32_t hash_name(const struct hub *h, struct dun_slice name)
 {
-    if (user.len == 0) return 0;
-    uint32_t hash = (uint32_t)hub_hash(h, user);
+    if (name.len == 0) return 0;
+    uint32_t hash = (uint32_t)hub_hash(h, name);
     return hash == 0 ? 1 : hash;
 }
 
@@ -47,30 +50,31 @@ static uint32_t bucket_of(const struct client_index *index, uint64_t hash)
     return (uint32_t)hash & (bucket_count(index) - 1);
 }
 
-static void link_user(struct client_index *index, uint32_t entry, uint32_t hash)
+static void link_name(const struct client_index *index, struct name_chains *c, uint32_t entry,
+                      uint32_t hash)
 {
     if (hash == 0) return;
-    if (index->users == NULL) {
-        index->users = dun_calloc(index->capacity, sizeof *index->users);
-        index->first_by_user = dun_calloc(bucket_count(index), sizeof *index->first_by_user);
+    if (c->links == NULL) {
+        c->links = dun_calloc(index->capacity, sizeof *c->links);
+        c->first = dun_calloc(bucket_count(index), sizeof *c->first);
     }
-    uint32_t *first = &index->first_by_user[bucket_of(index, hash)];
-    index->users[entry] = (struct user_link){.next = *first, .hash = hash};
-    if (*first != 0) index->users[*first].prev = entry;
+    uint32_t *first = &c->first[bucket_of(index, hash)];
+    c->links[entry] = (struct name_link){.next = *first, .hash = hash};
+    if (*first != 0) c->links[*first].prev = entry;
     *first = entry;
 }
 
-static void unlink_user(struct client_index *index, uint32_t entry)
+static void unlink_name(const struct client_index *index, struct name_chains *c, uint32_t entry)
 {
-    if (index->users == NULL || index->users[entry].hash == 0) return;
-    struct user_link link = index->users[entry];
+    if (c->links == NULL || c->links[entry].hash == 0) return;
+    struct name_link link = c->links[entry];
     if (link.prev == 0) {
-        index->first_by_user[bucket_of(index, link.hash)] = link.next;
+        c->first[bucket_of(index, link.hash)] = link.next;
     } else {
-        index->users[link.prev].next = link.next;
+        c->links[link.prev].next = link.next;
     }
-    if (link.next != 0) index->users[link.next].prev = link.prev;
-    index->users[entry] = (struct user_link){0};
+    if (link.next != 0) c->links[link.next].prev = link.prev;
+    c->links[entry] = (struct name_link){0};
 }
 
 static void link_entry(struct client_index *index, uint32_t entry, struct session *s)
@@ -81,17 +85,19 @@ static void link_entry(struct client_index *index, uint32_t entry, struct sessio
     index->sessions[entry] = s;
     index->next_by_id[entry] = *first;
     *first = entry;
-    link_user(index, entry, hash_user(s->hub, names.who.user));
+    for (enum client_name kind = 0; kind < CLIENT_NAME_COUNT; kind++)
+        link_name(index, &index->by_name[kind], entry, hash_name(s->hub, names.shared[kind]));
 }
 
 static void free_links(struct client_index *index)
 {
     dun_free(index->next_by_id);
     dun_free(index->first_by_id);
-    dun_free(index->users);
-    dun_free(index->first_by_user);
-    index->users = NULL;
-    index->first_by_user = NULL;
+    for (enum client_name kind = 0; kind < CLIENT_NAME_COUNT; kind++) {
+        dun_free(index->by_name[kind].links);
+        dun_free(index->by_name[kind].first);
+        index->by_name[kind] = (struct name_chains){0};
+    }
 }
 
 static void grow_index(struct client_index *index)
@@ -133,7 +139,8 @@ void client_index_remove(struct session *s)
     uint32_t entry = *link;
     DUN_ASSERT(entry != 0);
     *link = index->next_by_id[entry];
-    unlink_user(index, entry);
+    for (enum client_name kind = 0; kind < CLIENT_NAME_COUNT; kind++)
+        unlink_name(index, &index->by_name[kind], entry);
     index->sessions[entry] = NULL;
     index->next_by_id[entry] = index->first_free;
     index->first_free = entry;
@@ -175,31 +182,32 @@ struct session *client_index_after(const struct hub *h, uint32_t *entry)
     return index->sessions[*entry];
 }
 
-struct client_walk client_index_walk(const struct hub *h, struct dun_slice user)
+struct client_walk client_index_walk(const struct hub *h, enum client_name kind,
+                                     struct dun_slice name)
 {
-    struct client_walk walk = {&presence_of(h)->clients, user, hash_user(h, user), 0};
-    if (walk.index->users != NULL && walk.user_hash != 0)
-        walk.next = walk.index->first_by_user[bucket_of(walk.index, walk.user_hash)];
+    struct client_walk walk = {&presence_of(h)->clients, kind, name, hash_name(h, name), 0};
+    const uint32_t *first = walk.index->by_name[kind].first;
+    if (first != NULL && walk.hash != 0) walk.next = first[bucket_of(walk.index, walk.hash)];
     return walk;
 }
 
 struct session *client_index_next(struct client_walk *walk)
 {
     while (walk->next != 0) {
-        const struct user_link *link = &walk->index->users[walk->next];
+        const struct name_link *link = &walk->index->by_name[walk->kind].links[walk->next];
         struct session *s = walk->index->sessions[walk->next];
         struct client_names names;
         walk->next = link->next;
-        if (link->hash != walk->user_hash) continue;
+        if (link->hash != walk->hash) continue;
         read_names(s, &names);
-        if (dun_slice_eq(names.who.user, walk->user)) return s;
+        if (dun_slice_eq(names.shared[walk->kind], walk->name)) return s;
     }
     return NULL;
 }
 
-uint32_t client_index_count(const struct hub *h, struct dun_slice user)
+uint32_t client_index_count(const struct hub *h, enum client_name kind, struct dun_slice name)
 {
-    struct client_walk walk = client_index_walk(h, user);
+    struct client_walk walk = client_index_walk(h, kind, name);
     uint32_t count = 0;
     while (client_index_next(&walk) != NULL)
         count++;

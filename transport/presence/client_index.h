@@ -1,22 +1,30 @@
-/* transport/presence/client_index.h: finds the clients of a worker by id and by user.
+/* transport/presence/client_index.h: finds the clients of a worker by id, by user and by device.
  * Why: the server API names a user or a client, and its cost must not depend on the other clients.
- * The index holds every settled session that has an identity. Its id and user must not change. */
+ * The index holds every settled session that has an identity. Its names must not change. */
 #ifndef DUN_TRANSPORT_PRESENCE_CLIENT_INDEX_H
 #define DUN_TRANSPORT_PRESENCE_CLIENT_INDEX_H
 
 #include "transport/hub/session.h"
 
+/* The names that several clients may share. A device's name is its MQTT client id. */
+enum client_name { CLIENT_USER, CLIENT_DEVICE, CLIENT_NAME_COUNT };
+
+/* Both arrays are NULL until there is a client with such a name. */
+struct name_chains {
+    struct name_link *links; /* one for each entry */
+    uint32_t *first;         /* the buckets */
+};
+
 /* Zero-initialise to start. */
 struct client_index {
     /* An entry is the same position in these arrays. It is from 1 up, so that 0 ends a chain. */
     struct session **sessions;
-    uint32_t *next_by_id;    /* or the next free entry */
-    struct user_link *users; /* NULL until there is a client with a user */
-    uint32_t *first_by_id;   /* the buckets */
-    uint32_t *first_by_user; /* allocated with @users */
-    uint32_t capacity;       /* of entries; 0 or a power of two */
-    uint32_t last_used;      /* entries after it have never been touched */
-    uint32_t first_free;     /* chain of entries that were used and released */
+    uint32_t *next_by_id;  /* or the next free entry */
+    uint32_t *first_by_id; /* the buckets */
+    struct name_chains by_name[CLIENT_NAME_COUNT];
+    uint32_t capacity;   /* of entries; 0 or a power of two */
+    uint32_t last_used;  /* entries after it have never been touched */
+    uint32_t first_free; /* chain of entries that were used and released */
     uint32_t count;
 };
 
@@ -33,16 +41,18 @@ uint32_t client_index_size(const struct hub *h);
  * it at most client_index_size() times. */
 struct session *client_index_after(const struct hub *h, uint32_t *entry);
 
-/* A walk over the clients of one user. No client may be added or removed meanwhile. */
+/* A walk over the clients that share a name. No client may be added or removed meanwhile. */
 struct client_walk {
     const struct client_index *index;
-    struct dun_slice user;
-    uint32_t user_hash, next;
+    enum client_name kind;
+    struct dun_slice name;
+    uint32_t hash, next;
 };
 
-/* Borrows @user. Anonymous clients have no user, so they are never found. */
-struct client_walk client_index_walk(const struct hub *h, struct dun_slice user);
+/* Borrows @name. An empty name, such as the user of an anonymous client, is never found. */
+struct client_walk client_index_walk(const struct hub *h, enum client_name kind,
+                                     struct dun_slice name);
 struct session *client_index_next(struct client_walk *walk); /* NULL: no more */
-uint32_t client_index_count(const struct hub *h, struct dun_slice user);
+uint32_t client_index_count(const struct hub *h, enum client_name kind, struct dun_slice name);
 
 #endif

@@ -146,7 +146,7 @@ static uint64_t run_command(struct hub *h, struct dun_slice bytes)
         return s != NULL && concerns(&o, s) && carry_out(&o, call, s);
     }
     /* A client that is disconnected here stays in the index until its worker frees the session. */
-    struct client_walk walk = client_index_walk(h, o.user);
+    struct client_walk walk = client_index_walk(h, CLIENT_USER, o.user);
     uint64_t count = 0;
     for (struct session *s; (s = client_index_next(&walk)) != NULL;)
         count += concerns(&o, s) && carry_out(&o, call, s);
@@ -199,5 +199,5 @@ uint32_t control_cost(const struct hub *h, struct dun_slice bytes)
 {
     struct control o;
     if (!read_control(bytes, &o)) return 0;
-    return o.session.len > 0 || o.client.len > 0 ? 1 : client_index_count(h, o.user);
+    return o.session.len > 0 || o.client.len > 0 ? 1 : client_index_count(h, CLIENT_USER, o.user);
 }

@@ -775,8 +775,8 @@ static bool read_question(struct mp_reader *r, struct query_subject *q)
     uint64_t kind = mp_read_uint(r);
     q->text = mp_read_bytes(r, CONTROL_MAX);
     q->kind = (enum query_kind)kind;
-    return mp_ok(r) && kind <= QUERY_KIND_MAX &&
-           (kind == QUERY_CONTROL || kind == QUERY_CONNECTIONS || q->text.len <= DUN_CHANNEL_MAX);
+    bool may_be_long = kind == QUERY_CONTROL || kind == QUERY_CONNECTIONS || kind == QUERY_DEVICE;
+    return mp_ok(r) && kind <= QUERY_KIND_MAX && (may_be_long || q->text.len <= DUN_CHANNEL_MAX);
 }
 
 void query_on_ask(struct hub *h, const char *from_name, struct mp_reader *r)

@@ -17,7 +17,10 @@ enum query_kind {
     QUERY_SOME_CHANNELS =
         6,                  /* no subject: struct row_channel, also of channels with only history */
     QUERY_SOME_CLIENTS = 7, /* no subject: struct row_connection */
-    QUERY_KIND_MAX = QUERY_SOME_CLIENTS
+    /* An MQTT client id, a NUL, and the subject of QUERY_CONNECTIONS: struct row_connection.
+     * Release 0.4.0 ignores this kind, so a result that lacks such a peer is partial. */
+    QUERY_DEVICE = 8,
+    QUERY_KIND_MAX = QUERY_DEVICE
 };
 
 /* A sample is a list whose work and length do not grow with the number of channels or clients. It

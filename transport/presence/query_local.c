@@ -162,7 +162,7 @@ static bool list_connection(const struct session *s, struct list *l)
 static void list_user(const struct hub *h, struct dun_slice user, struct dun_slice channel,
                       struct list *l)
 {
-    struct client_walk walk = client_index_walk(h, user);
+    struct client_walk walk = client_index_walk(h, CLIENT_USER, user);
     for (const struct session *s; (s = client_index_next(&walk)) != NULL;) {
         if (channel.len > 0 && sub_find(s, channel) == NULL) continue;
         if (!list_connection(s, l)) return;
@@ -184,11 +184,25 @@ static void list_connections(const struct hub *h, struct dun_slice subject, stru
             if (!list_connection(s, l)) return;
 }
 
+static void list_device(const struct hub *h, struct dun_slice subject, struct list *l)
+{
+    struct client_walk walk = client_index_walk(h, CLIENT_DEVICE, dun_slice_take(&subject, '\0'));
+    struct dun_slice user = subject, channel = dun_slice_take(&user, '\0');
+    for (const struct session *s; (s = client_index_next(&walk)) != NULL;) {
+        char id[HUB_CLIENT_ID_MAX];
+        struct hub_client who = {0};
+        s->proto->identify(s, id, &who);
+        if (user.len > 0 && !dun_slice_eq(who.user, user)) continue;
+        if (channel.len > 0 && sub_find(s, channel) == NULL) continue;
+        if (!list_connection(s, l)) return;
+    }
+}
+
 /* How many sessions list_connections() looks at. */
 static uint32_t count_connections(const struct hub *h, struct dun_slice subject)
 {
     struct dun_slice user = subject, channel = dun_slice_take(&user, '\0');
-    if (user.len > 0) return client_index_count(h, user);
+    if (user.len > 0) return client_index_count(h, CLIENT_USER, user);
     if (channel.len == 0) return h->sessions.count;
     const struct hub_channel *c = hub_find(h, channel);
     return c == NULL ? 0 : c->sub_count;
@@ -332,6 +346,7 @@ void query_local_run(struct hub *h, const struct query_subject *q, query_local_e
     case QUERY_PRESENCE: list_presence(hub_find(h, q->text), &l); break;
     case QUERY_CHANNELS: list_channels(h, q->text, &l); break;
     case QUERY_CONNECTIONS: list_connections(h, q->text, &l); break;
+    case QUERY_DEVICE: list_device(h, q->text, &l); break;
     case QUERY_SOME_CHANNELS: sample_channels(h, q->gathers, &l); break;
     case QUERY_SOME_CLIENTS: sample_clients(h, &l); break;
     case QUERY_STATS: tell_stats(hub_find(h, q->text), q->key, emit, ctx); return;
@@ -348,6 +363,10 @@ uint32_t query_local_cost(const struct hub *h, const struct query_subject *q)
     if (q->kind == QUERY_CHANNELS) return (uint32_t)h->channels.by_name.count;
     if (q->kind == QUERY_CONTROL) return control_cost(h, q->text) / STATS_CHEAPER;
     if (q->kind == QUERY_CONNECTIONS) return count_connections(h, q->text) / STATS_CHEAPER;
+    if (q->kind == QUERY_DEVICE) {
+        struct dun_slice rest = q->text;
+        return client_index_count(h, CLIENT_DEVICE, dun_slice_take(&rest, '\0')) / STATS_CHEAPER;
+    }
     const struct hub_channel *c = hub_find(h, q->text);
     if (c == NULL) return 0; /* also for INFO and samples, which only operators ask for */
     return q->kind == QUERY_STATS ? c->sub_count / STATS_CHEAPER : c->sub_count;

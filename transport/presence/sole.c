@@ -79,7 +79,7 @@ static struct user_connection describe_session(const struct session *s, uint64_t
 static uint64_t time_after_rivals(struct hub *h, struct dun_slice user)
 {
     uint64_t since_ms = read_clock(h);
-    struct client_walk walk = client_index_walk(h, user);
+    struct client_walk walk = client_index_walk(h, CLIENT_USER, user);
     for (const struct session *s; (s = client_index_next(&walk)) != NULL;) {
         const struct sole_client *rival = find_client(s);
         if (rival != NULL && rival->since_ms >= since_ms) since_ms = rival->since_ms + 1;
@@ -129,7 +129,7 @@ void sole_on_evict(struct hub *h, const char *from_name, struct mp_reader *r)
 
 static void close_earlier(struct hub *h, const struct user_connection *announced)
 {
-    struct client_walk walk = client_index_walk(h, announced->user);
+    struct client_walk walk = client_index_walk(h, CLIENT_USER, announced->user);
     for (struct session *s; (s = client_index_next(&walk)) != NULL;) {
         char id[HUB_CLIENT_ID_MAX];
         struct sole_client *c = find_client(s);

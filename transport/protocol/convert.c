@@ -179,6 +179,7 @@ void convert_query_json(const struct query_answer *a, struct dun_buf *out)
         break;
     case QUERY_INFO: write_nodes(&o, a); break;
     case QUERY_CHANNELS: write_channels(&o, a->rows); break;
+    case QUERY_DEVICE:
     case QUERY_CONNECTIONS: write_connections(&o, a->rows); break;
     case QUERY_SOME_CHANNELS:
         write_channels(&o, a->rows);

@@ -11,7 +11,7 @@ export interface LastValue extends Omit<Publication, 'info'> { channel: string; 
 export interface Connection {
   user: string;
   conn_info?: any;
-  state: { address: string; node: string; num_channels: number; channels: string[] };
+  state: { address: string; node: string; client_id?: string; num_channels: number; channels: string[] };
 }
 export interface PeerInfo {
   uid: string;
@@ -48,7 +48,7 @@ export interface Requests {
   presence: { channel: string };
   presence_stats: { channel: string };
   channels: { pattern?: string };
-  connections: { user?: UserId; channel?: string };
+  connections: { user?: UserId; channel?: string; client_id?: string };
   info: Record<string, never>;
   subscribe: ClientSelection & SubscriptionFields & { channel: string; recover_since?: Position };
   unsubscribe: ClientSelection & { channel: string };

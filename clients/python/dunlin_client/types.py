@@ -57,6 +57,7 @@ class ChannelsFields(TypedDict, total=False):
 class ConnectionsFields(TypedDict, total=False):
     user: UserId
     channel: str
+    client_id: str
 
 
 class ClientSelection(TypedDict, total=False):
@@ -171,6 +172,7 @@ class Channels(Query):
 class ConnectionState(TypedDict):
     address: str
     node: str
+    client_id: NotRequired[str]
     num_channels: int
     channels: list[str]
 

@@ -16,7 +16,7 @@
 struct body { /* every member that some method knows */
     struct dun_slice channel, data, b64data, tags, key, channels, since, since_epoch, name;
     struct dun_slice user, client, session, whitelist, disconnect, reason;
-    struct dun_slice pattern, method, params, commands;
+    struct dun_slice pattern, client_id, method, params, commands;
     struct dun_slice version, version_epoch, retain, parallel, halt; /* raw */
     uint64_t since_offset, code;
     int32_t limit;
@@ -48,6 +48,7 @@ static const struct json_field fields[] = {
     {"disconnect", JSON_FIELD_OBJECT, AT(disconnect)},
     {"expired", JSON_FIELD_BOOL, AT(expired)},
     {"pattern", JSON_FIELD_TEXT, AT(pattern)},
+    {"client_id", JSON_FIELD_RAW, AT(client_id)}, /* only a search checks its type */
     {"method", JSON_FIELD_TEXT, AT(method)},
     {"params", JSON_FIELD_RAW, AT(params)},
     {"commands", JSON_FIELD_ARRAY, AT(commands)},
@@ -446,7 +447,9 @@ dun_err api_decode_search(struct dun_slice body, struct dun_buf *scratch, struct
     if (e != DUN_OK) return e;
     if (b.pattern.len > DUN_CHANNEL_MAX) return refuse(why, "pattern is longer than 255 bytes");
     if (b.user.len > USER_MAX) return refuse(why, "user is longer than 1024 bytes");
-    *out = (struct api_search){b.pattern, b.channel, b.user};
+    *out = (struct api_search){b.pattern, b.channel, b.user, dun_slice("", 0)};
+    if (!is_absent(b.client_id) && json_get_string(b.client_id, scratch, &out->client_id) != DUN_OK)
+        return unreadable(why, "client_id must be a string");
     return b.channel.len == 0 ? DUN_OK : check_channel(b.channel, why);
 }
 

@@ -79,7 +79,7 @@ DUN_MUST_USE dun_err api_recover_since(struct dun_slice terms, struct dun_buf *s
                                        struct dun_slice *epoch, uint64_t *offset);
 /* channels, connections: each is empty for any. */
 struct api_search {
-    struct dun_slice pattern, channel, user;
+    struct dun_slice pattern, channel, user, client_id;
 };
 DUN_MUST_USE dun_err api_decode_search(struct dun_slice body, struct dun_buf *scratch,
                                        struct api_search *out, struct api_refusal *why);

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/sessions/command.h"
 #include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
 #include "transport/hub/access/access.h"
@@ -329,8 +330,15 @@ static dun_err connections(struct session *s, struct dun_slice body, struct api_
     struct dun_buf subject = {0};
     dun_err e = api_decode_search(body, &s->hub->scratch, &q, why);
     if (e != DUN_OK) return e;
+    if (q.client_id.len > SESSION_CLIENT_MAX)
+        return api_deny(why, CMD_ERR_BAD_REQUEST, "client_id is longer than 1024 bytes");
+    bool by_device = q.client_id.len > 0;
+    if (by_device) {
+        dun_buf_slice(&subject, q.client_id);
+        dun_buf_byte(&subject, 0);
+    }
     query_write_connections(&subject, q.channel, q.user);
-    e = ask(s, QUERY_CONNECTIONS, dun_buf_view(&subject), why);
+    e = ask(s, by_device ? QUERY_DEVICE : QUERY_CONNECTIONS, dun_buf_view(&subject), why);
     dun_buf_deinit(&subject);
     return e;
 }

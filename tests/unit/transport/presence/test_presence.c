@@ -673,7 +673,8 @@ static void clients_are_found_while_others_come_and_go(void **state)
     for (uint32_t round = 0; round < ROUNDS; round++) {
         uint32_t replaced = round * round / 3 % CROWDS;
         crowd_destroy(lists[replaced], SIZE);
-        assert_int_equal(client_index_count(&f->hub, dun_slice_str("n1-0")), 2 * (CROWDS - 1));
+        assert_int_equal(client_index_count(&f->hub, CLIENT_USER, dun_slice_str("n1-0")),
+                         2 * (CROWDS - 1));
         lists[replaced] = crowd(f, "seen:x", SIZE);
         for (uint32_t i = 0; i < CROWDS * SIZE; i++) {
             struct session *s = &lists[i / SIZE][i % SIZE];
@@ -681,7 +682,7 @@ static void clients_are_found_while_others_come_and_go(void **state)
             struct hub_client who;
             s->proto->identify(s, id, &who);
             assert_ptr_equal(client_index_find(&f->hub, who.id), s);
-            assert_int_equal(client_index_count(&f->hub, who.user), 2 * CROWDS);
+            assert_int_equal(client_index_count(&f->hub, CLIENT_USER, who.user), 2 * CROWDS);
         }
     }
     assert_null(client_index_find(&f->hub, dun_slice_str("nobody")));
