@@ -21,28 +21,40 @@ static const char exit_help[] =
 
 typedef void (*format_fn)(struct dun_slice result, struct dun_buf *out);
 
+/* Ends and frees the @request. */
+static int send_request(const struct args_server *s, struct server_api_call call,
+                        struct json_obj *request, struct dun_buf *result)
+{
+    json_obj_end(request);
+    call.body = dun_buf_view(request->b);
+    int status = server_api_call(s, &call, result);
+    dun_buf_deinit(request->b);
+    return status;
+}
+
+static int print_result(const struct args_server *s, const char *command, struct dun_slice result,
+                        format_fn format)
+{
+    struct dun_buf out = {0};
+    if (s->json) {
+        table_safe_text(&out, result);
+        dun_buf_byte(&out, '\n');
+    } else {
+        format(result, &out);
+    }
+    (void)fwrite(out.data, 1, out.len, stdout); /* main() checks the stream */
+    dun_buf_deinit(&out);
+    return server_api_partial(command, result) ? EXIT_UNKNOWN : EXIT_FINE;
+}
+
 /* Ends and frees the @request, and prints the result. */
 static int run(const struct args_server *s, struct server_api_call call, struct json_obj *request,
                format_fn format)
 {
     struct dun_buf result = {0};
-    struct dun_buf out = {0};
-    json_obj_end(request);
-    call.body = dun_buf_view(request->b);
-    int status = server_api_call(s, &call, &result);
-    if (status == EXIT_FINE) {
-        if (s->json) {
-            table_safe_text(&out, dun_buf_view(&result));
-            dun_buf_byte(&out, '\n');
-        } else {
-            format(dun_buf_view(&result), &out);
-        }
-        (void)fwrite(out.data, 1, out.len, stdout); /* main() checks the stream */
-        if (server_api_partial(call.command, dun_buf_view(&result))) status = EXIT_UNKNOWN;
-    }
-    dun_buf_deinit(request->b);
+    int status = send_request(s, call, request, &result);
+    if (status == EXIT_FINE) status = print_result(s, call.command, dun_buf_view(&result), format);
     dun_buf_deinit(&result);
-    dun_buf_deinit(&out);
     return status;
 }
 
@@ -166,15 +178,43 @@ static void format_connections(struct dun_slice result, struct dun_buf *out)
     table_end(&t, out);
 }
 
+/* Release 0.4.0 ignores client_id in a request, so the tool selects too. */
+static int print_device(const struct args_server *s, struct dun_slice result, const char *client_id)
+{
+    struct dun_buf selected = {0}, scratch = {0};
+    struct json_obj o = json_obj_begin(&selected), list = json_obj_object(&o, "connections");
+    struct json_iter it = field_members(result, "connections");
+    for (struct json_member m; json_next_member(&it, &m); scratch.len = 0) {
+        struct dun_slice id = field(field(m.value, "state"), "client_id");
+        if (id.len == 0 || json_get_string(id, &scratch, &id) != DUN_OK ||
+            !dun_slice_is(id, client_id))
+            continue;
+        json_obj_key_text(&list, m.key);
+        dun_buf_slice(&selected, m.value);
+    }
+    json_obj_end(&list);
+    json_obj_bool(&o, "partial", field_is_true(result, "partial"));
+    json_obj_end(&o);
+    int status = print_result(s, "connections", dun_buf_view(&selected), format_connections);
+    if (!list.any && !s->json)
+        (void)args_fail(status, "connections: found none; dunlin sessions list --client ID also "
+                                "finds an absent device");
+    dun_buf_deinit(&selected);
+    dun_buf_deinit(&scratch);
+    return status;
+}
+
 int dunlin_connections(int argc, char **argv)
 {
     struct args_server s = ARGS_SERVER_DEFAULT;
     const char *user = NULL;
     const char *channel = NULL;
+    const char *client_id = NULL;
     const struct args_opt opts[] = {
         API_OPTS(s),
         {"user", OPT_TEXT, "USER", "only those of this user", &user, 0, 0},
-        {"channel", OPT_TEXT, "CHANNEL", "only its subscribers", &channel, 0, 0}};
+        {"channel", OPT_TEXT, "CHANNEL", "only its subscribers", &channel, 0, 0},
+        {"client-id", OPT_TEXT, "ID", "only MQTT clients with this client id", &client_id, 0, 0}};
     const struct args args = {.usage = "connections [OPTION]...",
                               .summary = "Lists the connected clients of all peers.\n" JSON_NOTE,
                               .more = exit_help,
@@ -185,13 +225,20 @@ int dunlin_connections(int argc, char **argv)
     int status = EXIT_USAGE;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
     if (!server_api_check("connections", "--user", user, DUN_TOKEN_MAX) ||
-        !server_api_check("connections", "--channel", channel, DUN_CHANNEL_MAX))
+        !server_api_check("connections", "--channel", channel, DUN_CHANNEL_MAX) ||
+        !server_api_check("connections", "--client-id", client_id, UINT16_MAX))
         return EXIT_USAGE;
     struct json_obj request = json_obj_begin(&body);
     write_given(&request, "user", user);
     write_given(&request, "channel", channel);
+    write_given(&request, "client_id", client_id);
     struct server_api_call call = {.command = "connections", .method = "connections"};
-    return run(&s, call, &request, format_connections);
+    if (client_id == NULL) return run(&s, call, &request, format_connections);
+    struct dun_buf result = {0};
+    status = send_request(&s, call, &request, &result);
+    if (status == EXIT_FINE) status = print_device(&s, dun_buf_view(&result), client_id);
+    dun_buf_deinit(&result);
+    return status;
 }
 
 /* ---- disconnect ---- */
