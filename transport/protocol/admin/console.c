@@ -200,6 +200,7 @@ static const struct call {
              {"connections", "connections", hand_over},
              {"some_clients", "connections", hand_over},
              {"disconnect", "disconnect", hand_over},
+             {"sessions", "sessions", hand_over},
              {"sessions_usage", "sessions_usage", hand_over},
              {"values", "values", hand_over},
              {"values_remove", "values_remove", hand_over}};

@@ -1,8 +1,8 @@
-// The dashboard. The part of the address after "#" names the view, and the channel, prefix or user in it.
+// The dashboard. The part of the address after "#" names the view, and the channel, prefix, user or device in it.
 import { initKey, isUnlocked } from './api.js';
 import { initChannels, showChannels } from './channels.js';
 import { initCharts, showCharts } from './charts.js';
-import { initClients, showClients } from './clients.js';
+import { initClients, showClients, showDevice } from './clients.js';
 import { byId } from './dom.js';
 import { follow } from './feed.js';
 import { showEvents, showHealth } from './health.js';
@@ -25,7 +25,7 @@ function draw() {
 }
 
 function readAddress() {
-  const [, view = 'cluster', subject = ''] = /^#(channels|values|clients|sessions)(?:\/(.*))?$/.exec(location.hash) ?? [];
+  const [, view = 'cluster', subject = ''] = /^#(channels|values|clients|device|sessions)(?:\/(.*))?$/.exec(location.hash) ?? [];
   try {
     return { view, subject: decodeURIComponent(subject) };
   } catch {
@@ -34,13 +34,14 @@ function readAddress() {
 }
 
 function route() {
-  const { view, subject } = readAddress();
+  const { view: asked, subject } = readAddress();
+  const view = asked === 'device' ? 'clients' : asked;
   const shown = view === 'cluster' || isUnlocked() ? view : 'key';
   for (const id of ['cluster', 'key', 'channels', 'values', 'clients', 'sessions']) byId(id).hidden = id !== shown;
   for (const link of document.querySelectorAll('nav a')) link.setAttribute('aria-current', link.getAttribute('href') === `#${view}` ? 'page' : 'false');
   showChannels(shown === 'channels' ? subject : undefined);
   if (shown === 'values') showValues(subject);
-  if (shown === 'clients') showClients(subject);
+  if (shown === 'clients') (asked === 'device' && subject ? showDevice : showClients)(subject);
   draw();
 }
 

@@ -1,6 +1,6 @@
 // The list of channels, the busiest ones, and one channel: its options, its presence, and a form to publish.
 import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
-import { bar, byId, el, heading, inputOf, onButton, onSubmit, table, update } from './dom.js';
+import { bar, byId, el, heading, inputOf, link, onButton, onSubmit, table, update, userLink } from './dom.js';
 import { sleep, untilVisible } from './feed.js';
 import { count, duration, hasWildcard, isPattern, number, time } from './format.js';
 import { initMessages, showHistory, showMessages } from './messages.js';
@@ -135,10 +135,13 @@ async function showPresence() {
     const { presence = {}, partial } = await call('presence', { channel });
     /** @type {{ user?: string, client: string }[]} */
     const clients = Object.values(presence);
-    const rows = clients.slice(0, PRESENCE_ROWS_MAX).map(({ user, client }) => [
-      user ? el('a', { href: `#clients/${encodeURIComponent(user)}` }, el('bdi', {}, user)) : el('span.muted', {}, 'anonymous'),
-      el('code', {}, client),
-    ]);
+    // Presence has no MQTT client ids, which only the scope "connections" may see.
+    const mayHaveIds = asked.startsWith('@') && may('connections');
+    const { connections } = mayHaveIds ? await call('connections', { channel: asked }).catch(() => ({})) : {};
+    const rows = clients.slice(0, PRESENCE_ROWS_MAX).map(({ user, client }) => {
+      const id = connections?.[client]?.state.client_id;
+      return [userLink(user), id ? link('device', id) : el('code', {}, client)];
+    });
     const shown = rows.length < clients.length ? `${rows.length} of ` : '';
     const body = rows.length > 0 ? table(['User', 'Client'], rows) : el('p.empty', {}, 'Nobody is subscribed.');
     draw(`${shown}${count(clients.length, 'client')}${partial ? ', but a peer did not answer' : ''}`, body);

@@ -1,17 +1,20 @@
-// The connections of the cluster or of one user, and disconnecting one of them.
+// The connections of the cluster, of one user or of one device, and disconnecting one of them.
 import { call, may, messageOf, scopeNote } from './api.js';
-import { byId, el, inputOf, onButton, onSubmit, table, update } from './dom.js';
+import { deviceTable, findDevices } from './device.js';
+import { byId, chips, el, inputOf, link, onButton, onSubmit, table, update, userLink } from './dom.js';
 import { count, number } from './format.js';
 
-/** @typedef {{ user?: string, state?: { node?: string, address?: string, num_channels?: number, channels?: string[] } }} Connection */
+/** @typedef {{ user?: string, state?: { node?: string, address?: string, client_id?: string, num_channels?: number, channels?: string[] } }} Connection */
 
 const ROWS_MAX = 300;
 const CHANNELS_MAX = 8;
 
-let user = '';
+let searches = 0; // Only the latest search may show its result.
 let chosen = '';
 /** @type {Map<string, Connection>} by the id of the client */
 let connections = new Map();
+/** @type {import('./device.js').Device[]} */
+let devices = [];
 
 /**
  * @param {string} level
@@ -21,34 +24,48 @@ function note(level, text) {
   update(byId('clients-note'), el(`span.${level}`, {}, text));
 }
 
+/** @param {string} client */
+const nameOf = (client) => connections.get(client)?.state?.client_id ?? client;
+
+/** @param {string} client */
+const buttonOf = (client) => may('disconnect') && el('button.danger', { value: client, 'aria-label': `Disconnect ${nameOf(client)}` }, 'Disconnect');
+
 function draw() {
-  const rows = [...connections].slice(0, ROWS_MAX).map(([client, { user: owner, state = {} }]) => {
-    const names = (state.channels ?? []).slice(0, CHANNELS_MAX);
-    const more = (state.num_channels ?? 0) - names.length;
-    const links = names.map((name) => el('li', {}, el('a', { href: `#channels/${encodeURIComponent(name)}` }, el('bdi', {}, name))));
-    return [
-      el('code', {}, client),
-      owner ? el('a', { href: `#clients/${encodeURIComponent(owner)}` }, el('bdi', {}, owner)) : el('span.muted', {}, 'anonymous'),
-      state.node,
-      state.address,
-      el('ul.chips', {}, ...links, more > 0 && el('li.muted', {}, `${more} more`)),
-      may('disconnect') && el('button.danger', { value: client, 'aria-label': `Disconnect ${client}` }, 'Disconnect'),
-    ];
-  });
-  update(byId('connections'), rows.length > 0 && table(['Client', 'User', 'Peer', 'Address', 'Channels', ''], rows));
+  const rows = [...connections].slice(0, ROWS_MAX).map(([client, { user, state = {} }]) => [
+    state.client_id ? link('device', state.client_id) : el('code', {}, client),
+    userLink(user),
+    state.node,
+    state.address,
+    chips((state.channels ?? []).slice(0, CHANNELS_MAX).map((name) => link('channels', name)), state.num_channels ?? 0),
+    buttonOf(client),
+  ]);
+  const list = devices.length > 0 ? deviceTable(devices, buttonOf) : rows.length > 0 && table(['Client', 'User', 'Peer', 'Address', 'Channels', ''], rows);
+  update(byId('connections'), list);
+}
+
+/**
+ * @param {string} user
+ * @param {string} id
+ */
+function beginSearch(user, id) {
+  const search = ++searches;
+  inputOf('user-input').value = user;
+  inputOf('device-input').value = id;
+  connections = new Map();
+  devices = [];
+  draw();
+  note('muted', 'Asking all peers…');
+  return () => search === searches;
 }
 
 /** @param {string} name "": any user, or none */
 export async function showClients(name) {
-  user = inputOf('user-input').value = name;
-  connections = new Map();
-  draw();
-  note('muted', 'Asking all peers…');
+  const isLatest = beginSearch(name, '');
   if (!may('connections')) update(byId('clients-note'), scopeNote('connections'));
   if (!may('connections')) return;
   try {
-    const result = await (name === '' ? call('some_clients') : call('connections', { user }));
-    if (name !== user) return;
+    const result = await (name === '' ? call('some_clients') : call('connections', { user: name }));
+    if (!isLatest()) return;
     connections = new Map(Object.entries(result.connections ?? {}));
     const total = connections.size + (result.omitted ?? 0);
     const shown = Math.min(connections.size, ROWS_MAX);
@@ -57,12 +74,25 @@ export async function showClients(name) {
     note('muted', `${count(total, 'connection')}${result.partial ? ', but a peer did not answer' : ''}.${cut}${hint}`);
     draw();
   } catch (error) {
-    if (name === user) note('down', messageOf(error));
+    if (isLatest()) note('down', messageOf(error));
   }
+}
+
+/** @param {string} id */
+export async function showDevice(id) {
+  const isLatest = beginSearch('', id);
+  const found = await findDevices(id, isLatest);
+  if (!isLatest()) return;
+  ({ devices } = found);
+  for (const device of devices) if (device.client) connections.set(device.client, device);
+  const hint = devices.length === 0 ? 'The id must match exactly. A clean session ends with its connection.' : '';
+  note('muted', `Found ${count(devices.length, 'device')}. ${found.notes || hint}`);
+  draw();
 }
 
 /** @param {string} client */
 async function disconnect(client) {
+  const name = nameOf(client);
   try {
     const { num_clients: ended = 0, partial } = await call('disconnect', { client });
     if (ended === 0 && partial) {
@@ -70,8 +100,9 @@ async function disconnect(client) {
       return;
     }
     connections.delete(client);
+    devices = devices.filter((device) => device.client !== client);
     draw();
-    note('ok', ended > 0 ? `Disconnected ${client}.` : `${client} had already gone.`);
+    note('ok', ended > 0 ? `Disconnected ${name}.` : `${name} had already gone.`);
     byId('clients-note').focus(); // the button now belongs to another client
   } catch (error) {
     note('down', messageOf(error));
@@ -80,16 +111,18 @@ async function disconnect(client) {
 
 export function initClients() {
   const dialog = /** @type {HTMLDialogElement} */ (byId('confirm'));
-  onSubmit('user-form', () => {
-    const name = inputOf('user-input').value;
-    if (name === user) showClients(name);
-    else location.hash = `clients/${encodeURIComponent(name)}`;
-  });
+  for (const [field, view, show] of /** @type {const} */ ([['user', 'clients', showClients], ['device', 'device', showDevice]]))
+    onSubmit(`${field}-form`, () => {
+      const [name, before] = [inputOf(`${field}-input`).value, location.hash];
+      location.hash = `${view}/${encodeURIComponent(name)}`;
+      if (location.hash === before) show(name);
+    });
   onButton('connections', (client) => {
     chosen = client;
-    const owner = connections.get(client)?.user;
+    const { user: owner, state } = connections.get(client) ?? {};
     const whose = owner ? [' of ', el('bdi', {}, owner)] : [];
-    update(byId('confirm-text'), el('code', {}, client), ...whose, ' is told not to reconnect.', owner && ' Its token stays valid.');
+    if (state?.client_id) update(byId('confirm-text'), el('bdi', {}, state.client_id), ...whose, ' loses its connection, and may connect again.');
+    else update(byId('confirm-text'), el('code', {}, client), ...whose, ' is told not to reconnect.', owner && ' Its token stays valid.');
     dialog.returnValue = '';
     dialog.showModal();
   });

@@ -109,6 +109,23 @@ export function table(columns, rows) {
   return el('div.table', {}, el('table', {}, el('thead', {}, head), el('tbody', {}, ...body)));
 }
 
+/** @param {string} [user] */
+export const userLink = (user) => (user ? link('clients', user) : el('span.muted', {}, 'anonymous'));
+
+/**
+ * @param {string} view
+ * @param {string} name
+ */
+export const link = (view, name) => el('a', { href: `#${view}/${encodeURIComponent(name)}` }, el('bdi', {}, name));
+
+/**
+ * @param {Child[]} items
+ * @param {number} total
+ */
+export function chips(items, total) {
+  return el('ul.chips', {}, ...items.map((item) => el('li', {}, item)), total > items.length && el('li.muted', {}, `${total - items.length} more`));
+}
+
 /**
  * @param {number} share from 0 to 1
  * @param {string} kind a further class

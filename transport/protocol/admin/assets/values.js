@@ -1,6 +1,6 @@
 // The last values that a prefix or pattern selects, and removing them.
 import { call, may, messageOf, scopeNote } from './api.js';
-import { byId, el, inputOf, onButton, onSubmit, table, update } from './dom.js';
+import { byId, el, inputOf, link, onButton, onSubmit, table, update } from './dom.js';
 import { count } from './format.js';
 
 /** @typedef {{ channel: string, data?: unknown, b64data?: string, time?: number }} Value */
@@ -35,7 +35,7 @@ function draw() {
   const rows = search.values.map(({ channel, data, b64data, time }) => {
     const text = b64data === undefined ? JSON.stringify(data) : `base64:${b64data}`;
     return [
-      el('a', { href: `#channels/${encodeURIComponent(channel)}` }, el('bdi', {}, channel)),
+      link('channels', channel),
       el('code', {}, text.length > DATA_CHARS_MAX ? `${text.slice(0, DATA_CHARS_MAX)}…` : text),
       time && new Date(time).toLocaleString(),
       may('values_remove') && el('button.danger', { value: channel, 'aria-label': `Remove the value of ${channel}` }, 'Remove'),
