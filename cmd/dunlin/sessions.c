@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <time.h>
 
 #define ANY_AGE UINT64_MAX
 
@@ -65,20 +66,34 @@ static void add_session(struct table *t, struct dun_slice session)
     table_add_names(t, field_items(session, "filters"), field_number(session, "num_filters"));
 }
 
+static void add_departure(struct table *t, struct dun_slice session)
+{
+    char text[sizeof "2000-01-01T00:00:00Z"];
+    struct tm utc;
+    time_t at = (time_t)(field_u64(session, "left_ms") / 1000);
+    bool known = at != 0 && gmtime_r(&at, &utc) != NULL &&
+                 strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc) != 0;
+    table_add(t, dun_slice_str(known ? text : ""));
+    table_add(t, field_text(session, "left_reason"));
+}
+
 #define COLUMNS "USER CLIENT_ID PEER OFFLINE EXPIRY WILL FILTERS"
 
 /* @sessions is a JSON array. New columns go last, because scripts count them. */
-static void print_table(struct dun_slice sessions, bool with_lag)
+static void print_table(struct dun_slice sessions, bool with_lag, bool with_departure)
 {
     struct dun_buf text = {0};
     struct json_iter it;
     if (json_array(sessions, &it) != DUN_OK) return;
-    struct table table = table_begin(with_lag ? COLUMNS " OWED BEHIND" : COLUMNS);
+    struct table table = table_begin(with_departure ? COLUMNS " OWED BEHIND LEFT REASON"
+                                     : with_lag     ? COLUMNS " OWED BEHIND"
+                                                    : COLUMNS);
     for (struct json_member m; json_next_item(&it, &m);) {
         add_session(&table, m.value);
-        if (!with_lag) continue;
+        if (!with_lag && !with_departure) continue;
         table_add(&table, field(m.value, "owed"));
         add_duration(&table, m.value, "behind_s");
+        if (with_departure) add_departure(&table, m.value);
     }
     table_end(&table, &text);
     print_and_clear(&text);
@@ -88,7 +103,7 @@ static int list_sessions(struct sessions_tool *t)
 {
     struct dun_buf body = {0}, result = {0}, all = {0};
     struct json_arr rows = json_arr_begin(&all);
-    bool any_lags = false;
+    bool any_lags = false, any_left = false, any_clean = false;
     struct dun_slice cursor = {0};
     int status;
     do {
@@ -110,12 +125,17 @@ static int list_sessions(struct sessions_tool *t)
             json_arr_next(&rows);
             dun_buf_slice(&all, m.value);
             any_lags |= field_u64(m.value, "owed") != 0;
+            any_left |= field_u64(m.value, "left_ms") != 0;
+            any_clean |= field_u64(m.value, "expiry_s") == 0;
         }
         cursor = field(dun_buf_view(&result), "cursor");
     } while (cursor.len != 0 && t->count < t->count_max && !ferror(stdout));
     json_arr_end(&rows);
     if (!t->server.json && (status == EXIT_FINE || t->count != 0))
-        print_table(dun_buf_view(&all), any_lags);
+        print_table(dun_buf_view(&all), any_lags, any_left && t->client != NULL);
+    if (any_clean && t->client != NULL)
+        (void)args_fail(status, "sessions: for the filters of a clean session, run dunlin "
+                                "connections --client-id ID");
     dun_buf_deinit(&all);
     dun_buf_deinit(&body);
     dun_buf_deinit(&result);
@@ -235,8 +255,10 @@ int dunlin_sessions(int argc, char **argv)
                    "the session's connection, publishes its will, and drops its subscriptions.\n"
                    "With --user and --offline-for instead, it removes that user's absent sessions.",
         .more = "EXPIRY is for how long a session may be OFFLINE. A clean session has none; for\n"
-                "its filters, see dunlin connections. If messages wait, OWED counts them, and\n"
-                "BEHIND is the age of the oldest. A removal is safe to repeat.\n\n"
+                "its filters, see dunlin connections --client-id ID. If messages wait, OWED\n"
+                "counts them, and BEHIND is the age of the oldest. With --client, LEFT and REASON\n"
+                "say when and why its last connection ended. A removal is safe to repeat.\n\n"
+                "  dunlin sessions list --client kitchen\n"
                 "  dunlin sessions list --user sensors\n"
                 "  dunlin sessions remove --user sensors --client kitchen\n"
                 "  dunlin sessions remove --user sensors --offline-for 24h --dry-run",

@@ -73,6 +73,23 @@ story('the tool finds a device, and its id cannot control a terminal', async () 
   const absent = await tool(n1.url, 'connections', '--client-id', 'lamp');
   assert.equal(absent.status, 0);
   assert.match(absent.stderr, /found none; dunlin sessions list --client/);
+  assert.match((await tool(n1.url, 'sessions', 'list', '--client', 'door')).stderr, /clean session, run dunlin connections --client-id/);
+});
+
+story('a persistent session tells when and why it last left, also once it is back', async () => {
+  const session = async () => (await call(n1, 'sessions', { client_id: 'pump' }, withKey('all'))).sessions[0];
+  const pump = await connect(e1, 'ann', kept('pump'));
+  assert.equal((await session()).left_ms, undefined);
+  const before = Date.now();
+  pump.drop();
+  const left = await until('it has left', SOON, () => session().then((it) => it.node === undefined && it));
+  assert.equal(left.left_reason, 'connection_lost');
+  assert.ok(Math.abs(left.left_ms - before) < SOON);
+  const back = await connect(n1, 'ann', kept('pump'));
+  const when = `${new Date(left.left_ms).toISOString().slice(0, 19)}Z`;
+  const { stdout } = await tool(n1.url, 'sessions', 'list', '--client', 'pump');
+  assert.match(stdout, new RegExp(`OWED +BEHIND +LEFT +REASON\nann +pump +n1 .* ${when} +connection_lost\n$`));
+  await back.disconnect();
 });
 
 story('the tool selects the device itself if the server ignores client_id', async () => {
@@ -120,7 +137,7 @@ story('the dashboard finds devices, and shows what the key may see', async () =>
   await page.shows('#connections', /bob\s+connected\s+n1\s+\S+\s+persistent\s+expiry 10 min\s+close\/#\s+none/);
   await picture('device-connected');
   await search('lamp');
-  await page.shows('#connections', /ann\s+absent for [^]*lamp\/#\s+3 messages/);
+  await page.shows('#connections', /ann\s+absent for [^]*lamp\/#\s+3 messages\s+.* behind\s+.*\d\d:\d\d:\d\d\s+disconnect/);
   await picture('device-absent');
   await search('lam');
   await page.shows('#clients-note', 'Found 0 devices. The id must match exactly.');

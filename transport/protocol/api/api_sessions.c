@@ -170,6 +170,8 @@ static bool write_session(void *ctx, const struct session_view *v)
         json_obj_str(&o, "node", v->peer);
     else
         json_obj_u64_always(&o, "offline_s", v->offline_ms / 1000);
+    json_obj_u64(&o, "left_ms", v->left_ms);
+    if (v->left_reason != NULL) json_obj_str(&o, "left_reason", v->left_reason);
     json_obj_u64(&o, "expiry_s", v->expiry_s);
     json_obj_u64(&o, "owed", v->owed);
     if (v->owed != 0) json_obj_u64_always(&o, "behind_s", v->behind_ms / 1000);
