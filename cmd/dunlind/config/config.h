@@ -104,6 +104,9 @@ struct config_backend {
 struct config_users {
     struct dun_map drafts; /* by name */
     struct user_draft *first, *last;
+    size_t mentions; /* of users, in all sources so far */
+    bool has_warned_of_hash;
+    struct mqtt_acl *acl_file;      /* until the table takes it */
     const struct mqtt_users *table; /* one reference; NULL: there are no users */
 };
 

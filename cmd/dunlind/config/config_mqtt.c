@@ -43,6 +43,18 @@ static void refuse_options(struct config *c, uint32_t n)
     if (ns->publish_proxy_enabled) option_refuse(c, n, "publish_proxy_enabled", proxied);
 }
 
+/* In Mosquitto, a client may do only what the file grants. */
+static void warn_of_open_tree(struct config *c, const struct hub_namespace *ns)
+{
+    if (c->mqtt.acl_file != NULL &&
+        (c->insecure || ns->allow_subscribe_for_client || ns->allow_publish_for_client))
+        config_warn(
+            c, config_source_of(c, "mqtt.acl_file"),
+            "mqtt.acl_file: namespace \"%s\" also allows what this file does not grant; remove "
+            "client.insecure, allow_subscribe_for_client and allow_publish_for_client",
+            ns->store.name);
+}
+
 static void finish_namespace(struct config *c, const struct config_source *at)
 {
     const char *name = c->mqtt.namespace;
@@ -59,6 +71,7 @@ static void finish_namespace(struct config *c, const struct config_source *at)
                      name, name);
     } else {
         refuse_options(c, n);
+        warn_of_open_tree(c, &c->namespaces[n]);
         if (option_is_given(c, n, "history_size"))
             config_warn(c, option_source(c, n, "history_size"),
                         "history_size also limits what waits for a persistent session or a share "
@@ -103,6 +116,11 @@ void config_finish_mqtt(struct config *c)
         config_fault(c, config_source_of(c, "mqtt.client_ca"),
                      "mqtt.client_ca: clients can show a certificate only with TLS; set "
                      "mqtt.tls_listen, which also turns on TLS for mqtt.proxy_protocol");
+    if (c->mqtt.require_certificate && c->mqtt.client_ca == NULL &&
+        !config_source_of(c, "mqtt.client_ca")->refused)
+        config_fault(c, config_source_of(c, "mqtt.require_certificate"),
+                     "mqtt.require_certificate: no client could log in; set mqtt.client_ca to the "
+                     "authorities that sign their certificates");
 }
 
 struct mqtt_options config_mqtt(const struct config *c)

@@ -331,7 +331,7 @@ static char *read_users_file(struct config *c, const char *key, const char *path
                              struct dun_buf *text)
 {
     const struct secret_file f = {key, path, config_source_of(c, key), true,
-                                  "name the file that lists the users"};
+                                  "name the file that lists the users or their rights"};
     int fd = path == NULL ? -1 : open_secret(c, &f);
     if (fd < 0) return NULL;
     ssize_t n = 1;
@@ -351,7 +351,7 @@ static char *read_users_file(struct config *c, const char *key, const char *path
         file_fault(c, &f, "is binary or UTF-16; save it as UTF-8 text");
         return NULL;
     }
-    warn_if_public(c, key, path, f.at);
+    if (path != c->mqtt.acl_file) warn_if_public(c, key, path, f.at);
     dun_buf_byte(text, '\0');
     return secret_text_trim((char *)text->data);
 }
@@ -362,15 +362,34 @@ static void wipe_text(struct dun_buf *text)
     dun_buf_deinit(text);
 }
 
+/* It is no error, because a fleet may begin without devices. */
+static void warn_of_empty(struct config *c, const char *key, const char *path, const char *entry)
+{
+    if (c->fault_count != 0) return;
+    config_warn(c, config_source_of(c, key),
+                "%s: %.200s has no %s, which may lock devices out; check what wrote the file", key,
+                path, entry);
+}
+
 void config_read_users(struct config *c, char *const *environ_)
 {
-    struct dun_buf yaml = {0}, hashes = {0};
+    struct dun_buf yaml = {0}, hashes = {0}, acl = {0};
+    size_t mentions = c->mqtt.users.mentions;
     char *text = read_users_file(c, "mqtt.users_file", c->mqtt.users_file, &yaml);
     if (text != NULL) config_read_users_text(c, c->mqtt.users_file, text, environ_);
+    if (text != NULL && c->mqtt.users.mentions == mentions)
+        warn_of_empty(c, "mqtt.users_file", c->mqtt.users_file, "user");
     wipe_text(&yaml);
+    mentions = c->mqtt.users.mentions;
     text = read_users_file(c, "mqtt.password_file", c->mqtt.password_file, &hashes);
     if (text != NULL) config_users_read_hashes(c, c->mqtt.password_file, text);
+    if (text != NULL && c->mqtt.users.mentions == mentions)
+        warn_of_empty(c, "mqtt.password_file", c->mqtt.password_file, "user");
     wipe_text(&hashes);
+    text = read_users_file(c, "mqtt.acl_file", c->mqtt.acl_file, &acl);
+    if (text != NULL && !config_users_read_acl(c, text))
+        warn_of_empty(c, "mqtt.acl_file", c->mqtt.acl_file, "rule");
+    dun_buf_deinit(&acl);
     const char *name = c->mqtt.namespace;
     uint32_t n = name == NULL ? c->namespace_count : config_namespace_place(c, name);
     config_users_build(c, n < c->namespace_count ? &c->namespaces[n] : NULL, read_password);

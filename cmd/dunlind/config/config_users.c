@@ -6,14 +6,16 @@
 #include "cmd/dunlind/config/config_pattern.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
+#include "transport/protocol/mqtt/acl_file.h"
 #include "transport/protocol/mqtt/users.h"
 
 #include <sodium.h>
 #include <stdio.h>
 
-enum field { SUBSCRIBE, PUBLISH, PASSWORD, PASSWORD_FILE, PASSWORD_HASH, DISABLED, NO_FIELD };
+enum field { SUBSCRIBE, PUBLISH, DENY, PASSWORD, PASSWORD_FILE, PASSWORD_HASH, DISABLED, NO_FIELD };
 
-static const char *const rights[] = {[SUBSCRIBE] = "subscribe", [PUBLISH] = "publish"};
+static const char *const rights[] = {
+    [SUBSCRIBE] = "subscribe", [PUBLISH] = "publish", [DENY] = "deny"};
 
 struct user_draft {
     struct dun_map_node node;
@@ -51,6 +53,7 @@ static struct user_draft *draft_of(struct config *c, struct dun_slice name,
                      CONFIG_USER_NAME_MAX);
         return NULL;
     }
+    users->mentions++;
     uint64_t hash = mqtt_users_hash(name);
     struct user_draft *u = (struct user_draft *)dun_map_find(&users->drafts, hash, has_name, &name);
     if (u != NULL) return u;
@@ -75,6 +78,7 @@ static void free_drafts(struct config_users *users)
         dun_free(u);
     }
     dun_map_deinit(&users->drafts);
+    mqtt_acl_destroy(users->acl_file);
     *users = (struct config_users){.table = users->table};
 }
 
@@ -114,10 +118,15 @@ static enum field split_key(const char *key, struct dun_slice *name)
     static const struct {
         const char *ending;
         enum field field;
-    } endings[] = {{".acl.subscribe", SUBSCRIBE},     {".acl.publish", PUBLISH},
-                   {".password", PASSWORD},           {".password_file", PASSWORD_FILE},
-                   {".password.file", PASSWORD_FILE}, {".password_hash", PASSWORD_HASH},
-                   {".password.hash", PASSWORD_HASH}, {".disabled", DISABLED}};
+    } endings[] = {{".acl.subscribe", SUBSCRIBE},
+                   {".acl.publish", PUBLISH},
+                   {".password", PASSWORD},
+                   {".password_file", PASSWORD_FILE},
+                   {".password.file", PASSWORD_FILE},
+                   {".password_hash", PASSWORD_HASH},
+                   {".password.hash", PASSWORD_HASH},
+                   {".disabled", DISABLED},
+                   {".acl.deny", DENY}};
     size_t start = strlen(CONFIG_USERS_KEY "."), len = strlen(key);
     for (size_t i = 0; i < DUN_COUNT(endings); i++) {
         size_t n = strlen(endings[i].ending);
@@ -131,13 +140,37 @@ static enum field split_key(const char *key, struct dun_slice *name)
 bool config_users_is_list(const char *key)
 {
     struct dun_slice name;
-    return split_key(key, &name) <= PUBLISH;
+    return split_key(key, &name) <= DENY;
 }
 
 bool config_users_is_path(const char *key)
 {
     struct dun_slice name;
     return split_key(key, &name) == PASSWORD_FILE;
+}
+
+/* Only the first is reported, because an export that is wrong has a whole fleet of them. */
+static void warn_of_hash(struct config *c, const struct user_draft *u, const char *password)
+{
+    static const char *const schemes[] = {"$6$", "$7$", "$2a$", "$2b$", "$2y$", "$argon2"};
+    for (size_t i = 0; i < DUN_COUNT(schemes) && !c->mqtt.users.has_warned_of_hash; i++) {
+        const char *at = strstr(password, schemes[i]);
+        if (at == NULL || (at != password && at[-1] != ':')) continue;
+        c->mqtt.users.has_warned_of_hash = true;
+        config_warn(
+            c, &u->password_at,
+            CONFIG_USERS_KEY
+            ".%s: this password looks like a hash, but a client would have "
+            "to send it as it is; write a hash of mosquitto_passwd as password_hash, or name "
+            "its file in mqtt.password_file",
+            u->name);
+    }
+}
+
+static void take_password(struct config *c, struct user_draft *u, const char *password)
+{
+    warn_of_hash(c, u, password);
+    u->password = password_hash_of(dun_slice_str(password));
 }
 
 /* A variable or an option replaces a password. A file does not, since no file outranks another. */
@@ -159,7 +192,7 @@ static dun_err set_password(struct config *c, struct user_draft *u, enum field f
     else if (field == PASSWORD_FILE)
         u->password_file = dun_strdup(value);
     else
-        u->password = password_hash_of(dun_slice_str(value));
+        take_password(c, u, value);
     if (why == NULL) return DUN_OK;
     config_fault(c, at, CONFIG_USERS_KEY ".%s: this password %s", u->name, why);
     return DUN_E_CONFIG;
@@ -171,14 +204,14 @@ dun_err config_users_set(struct config *c, const char *key, const char *value,
     struct dun_slice name;
     enum field field = split_key(key, &name);
     if (field == NO_FIELD) {
-        config_fault(
-            c, at,
-            CONFIG_USERS_KEY
-            ": write " CONFIG_USERS_KEY ".NAME.FIELD=VALUE, with password, "
-            "password_file, password_hash, disabled, acl.subscribe or acl.publish as the field");
+        config_fault(c, at,
+                     CONFIG_USERS_KEY ": write " CONFIG_USERS_KEY
+                                      ".NAME.FIELD=VALUE, with password, "
+                                      "password_file, password_hash, disabled, acl.subscribe, "
+                                      "acl.publish or acl.deny as the field");
         return DUN_E_CONFIG;
     }
-    DUN_ASSERT(field > PUBLISH);
+    DUN_ASSERT(field > DENY);
     struct user_draft *u = draft_of(c, name, at);
     if (u == NULL) return DUN_E_CONFIG;
     if (field != DISABLED) return set_password(c, u, field, value, at);
@@ -192,7 +225,7 @@ dun_err config_users_set_list(struct config *c, const char *key, char *const *it
 {
     struct dun_slice name;
     enum field field = split_key(key, &name);
-    DUN_ASSERT(field <= PUBLISH);
+    DUN_ASSERT(field <= DENY);
     struct user_draft *u = draft_of(c, name, at);
     if (u == NULL) return DUN_E_CONFIG;
     if (count > HUB_PATTERNS_MAX) {
@@ -238,6 +271,19 @@ void config_users_read_hashes(struct config *c, const char *path, char *text)
     }
 }
 
+bool config_users_read_acl(struct config *c, const char *text)
+{
+    struct config_source at = {.from = dun_slice_str(c->mqtt.acl_file)};
+    struct dun_slice rest = dun_slice_str(text), user = dun_slice("", 0);
+    struct mqtt_acl *acl = c->mqtt.users.acl_file = mqtt_acl_create();
+    while (rest.len != 0 && !config_is_full(c)) {
+        const char *mistake = mqtt_acl_read_line(acl, dun_slice_take(&rest, '\n'), &user);
+        at.line++;
+        if (mistake != NULL) config_fault(c, &at, "mqtt.acl_file: %s", mistake);
+    }
+    return !mqtt_acl_is_empty(acl);
+}
+
 /* ---- the table ---- */
 
 static bool has_level(const char *filter, const char *level)
@@ -258,16 +304,23 @@ static const char *filter_mistake(const struct config *c, const struct hub_names
     return config_pattern_mistake(c, ns, filter);
 }
 
-static void write_list(struct config *c, const struct hub_namespace *ns, const struct user_draft *u,
-                       enum field right, struct json_obj *acl)
+static void add_rules(struct config *c, const struct hub_namespace *ns, const struct user_draft *u,
+                      enum field right, struct mqtt_acl *rules)
 {
+    static const uint8_t access[] = {
+        [SUBSCRIBE] = MQTT_READ, [PUBLISH] = MQTT_WRITE, [DENY] = MQTT_DENY};
     const struct user_list *list = &u->acl[right];
-    struct dun_buf channel = {0};
-    if (list->entries.len == 0) return;
-    struct json_arr array = json_obj_array(acl, rights[right]);
     for (struct dun_slice rest = dun_buf_view(&list->entries); rest.len > 0;) {
         const char *filter = (const char *)dun_slice_take(&rest, '\0').data;
         const char *mistake = filter_mistake(c, ns, filter);
+        const struct mqtt_acl_rule rule = {.user = dun_slice_str(u->name),
+                                           .access = access[right],
+                                           .filter = dun_slice_str(filter),
+                                           .user_mark = HUB_USER_MARK,
+                                           .client_mark = HUB_DEVICE_MARK};
+        const char *unusable = mistake == NULL ? mqtt_acl_add(rules, &rule) : NULL;
+        /* A grant with a control character matches no topic, and earlier releases accept it. */
+        if (right == DENY && unusable != NULL) mistake = unusable;
         if (mistake != NULL)
             config_fault(c, &list->at, CONFIG_USERS_KEY ".%s.acl.%s: \"%.80s\": %s", u->name,
                          rights[right], filter, mistake);
@@ -276,23 +329,34 @@ static void write_list(struct config *c, const struct hub_namespace *ns, const s
                         CONFIG_USERS_KEY ".%s.acl.%s: \"%.80s\": * is no wildcard; write + for one "
                                          "level, or # for all below",
                         u->name, rights[right], filter);
+    }
+}
+
+static void write_list(const struct hub_namespace *ns, const struct user_draft *u, enum field right,
+                       struct json_obj *acl)
+{
+    struct dun_slice rest = dun_buf_view(&u->acl[right].entries);
+    struct dun_buf channel = {0};
+    if (rest.len == 0) return;
+    struct json_arr array = json_obj_array(acl, rights[right]);
+    while (rest.len != 0) {
         channel.len = 0;
         dun_buf_printf(&channel, "%s:", ns->store.name);
-        dun_buf_str(&channel, filter);
+        dun_buf_slice(&channel, dun_slice_take(&rest, '\0'));
         json_arr_text(&array, dun_buf_view(&channel));
     }
     json_arr_end(&array);
     dun_buf_deinit(&channel);
 }
 
-static void write_acl(struct config *c, const struct hub_namespace *ns, const struct user_draft *u,
+static void write_acl(const struct hub_namespace *ns, const struct user_draft *u,
                       struct dun_buf *out)
 {
     out->len = 0;
     if (u->acl[SUBSCRIBE].entries.len + u->acl[PUBLISH].entries.len == 0) return;
     struct json_obj acl = json_obj_begin(out);
-    write_list(c, ns, u, SUBSCRIBE, &acl);
-    write_list(c, ns, u, PUBLISH, &acl);
+    write_list(ns, u, SUBSCRIBE, &acl);
+    write_list(ns, u, PUBLISH, &acl);
     json_obj_end(&acl);
 }
 
@@ -309,7 +373,7 @@ static void resolve_password(struct config *c, struct user_draft *u,
     (void)snprintf(key, sizeof key, CONFIG_USERS_KEY ".%s.password_file", u->name);
     char *password = read_password(c, key, u->password_file, &u->password_at);
     if (password == NULL) return;
-    u->password = password_hash_of(dun_slice_str(password));
+    take_password(c, u, password);
     sodium_memzero(password, strlen(password));
     dun_free(password);
 }
@@ -325,10 +389,15 @@ void config_users_build(struct config *c, const struct hub_namespace *ns,
         return;
     }
     struct mqtt_users *table = mqtt_users_create();
+    const struct mqtt_rules rules = {.listed = mqtt_acl_create(), .file = users->acl_file};
     struct dun_buf acl = {0};
+    mqtt_users_set_rules(table, rules);
+    users->acl_file = NULL;
     for (struct user_draft *u = users->first; u != NULL && !config_is_full(c); u = u->next) {
         resolve_password(c, u, read_password);
-        write_acl(c, ns, u, &acl);
+        for (enum field right = SUBSCRIBE; right <= DENY; right++)
+            add_rules(c, ns, u, right, rules.listed);
+        write_acl(ns, u, &acl);
         const struct password_hash *password = u->password_at.from.len != 0 ? &u->password : NULL;
         bool added = mqtt_users_add(table, dun_slice_str(u->name), password, dun_buf_view(&acl),
                                     u->is_disabled);

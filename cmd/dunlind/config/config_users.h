@@ -26,6 +26,8 @@ dun_err config_users_set_list(struct config *c, const char *key, char *const *it
 
 /* Reads the lines NAME:HASH of mosquitto_passwd. It changes @text, and borrows @path. */
 void config_users_read_hashes(struct config *c, const char *path, char *text);
+/* Reads the lines of mqtt.acl_file. Returns false if none has a rule. */
+bool config_users_read_acl(struct config *c, const char *text);
 
 /* Returns the password in the file @path, for dun_free(), or NULL after it has added a fault. */
 typedef char *(*config_password_reader)(struct config *c, const char *key, const char *path,

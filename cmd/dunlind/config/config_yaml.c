@@ -319,8 +319,8 @@ static void take_user(const struct file *f, const char *name, const yaml_node_t 
 {
     static const char *const fields[] = {"password", "password_file", "password_hash",
                                          "disabled", "acl",           NULL};
-    static const char *const rights[] = {"subscribe", "publish", NULL};
-    static const char acl_form[] = "acl: {subscribe: [FILTER], publish: [FILTER]}";
+    static const char *const rights[] = {"subscribe", "publish", "deny", NULL};
+    static const char acl_form[] = "acl: {subscribe: [FILTER], publish: [FILTER], deny: [FILTER]}";
     char key[USER_KEY_MAX];
     (void)snprintf(key, sizeof key, CONFIG_USERS_KEY ".%s", name);
     take_user_fields(f, key, map, fields,
@@ -392,12 +392,6 @@ static void unknown_key(const struct file *f, const char *section, const char *n
     }
     char whole[KEY_TEXT_MAX], top[KEY_TEXT_MAX];
     snprintf(whole, sizeof whole, "%s%s%s", section, section[0] != '\0' ? "." : "", name);
-    if (strcmp(whole, "mqtt.acl_file") == 0) {
-        config_fault(f->c, &at,
-                     "Mosquitto's acl_file cannot be read; give each user an acl in mqtt.users or "
-                     "mqtt.users_file");
-        return;
-    }
     const char *meant = config_key_like(whole), *dot;
     if (meant == NULL) meant = config_key_like(name);
     if (meant == NULL && section[0] == '\0') meant = top_like(name, top);

@@ -195,7 +195,8 @@ static void write_users(struct json_obj *o)
     write_raw(o, "additionalProperties",
               ONLY "{\"password\":" VALUE ",\"password_file\":" VALUE ",\"password_hash\":" VALUE
                    ",\"disabled\":{\"$ref\":\"#/definitions/Bool\"}"
-                   ",\"acl\":" ONLY "{\"subscribe\":" FILTERS ",\"publish\":" FILTERS "}}}}");
+                   ",\"acl\":" ONLY "{\"subscribe\":" FILTERS ",\"publish\":" FILTERS
+                   ",\"deny\":" FILTERS "}}}}");
 #undef VALUE
 #undef FILTERS
 #undef ONLY

@@ -130,6 +130,11 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
         {USERS("\"a\\n\": {password: hunter2}"), "is no user name"},
         {USERS("a: {}"), "mqtt.users.a: has no password"},
         {USERS("a: {disabled: hunter2}"), "mqtt.users.a.disabled: write true or false"},
+        {MQTT("require_certificate: true"), "no client could log in; set mqtt.client_ca"},
+        {MQTT("acl_file: /no/such"), "mqtt.acl_file: cannot read /no/such"},
+        {MQTT("acl_file: plain"), "plain:2: mqtt.acl_file: begin the line with"},
+        {USERS("a: {password: x, acl: {deny: ['#/a']}}"), "acl.deny: \"#/a\": # may only"},
+        {USERS("a: {password: x, acl: {deny: [\"a\\tb\"]}}"), "without tabs"},
         {USERS("a: {password: ''}"), "is empty"},
         {USERS("a: {password: '{{ hunter2 }}'}"), "unrendered template"},
         {USERS("a: {password: x, hunter2}"), "has an unknown key"},
@@ -156,6 +161,31 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
         if (c.fault_count != 1 || strstr(errors, t[i][1]) == NULL ||
             strstr(errors, "hunter2") != NULL)
             fail_msg("%s\n%s", t[i][0], errors);
+        config_deinit(&c);
+    }
+}
+
+static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
+{
+    static const char *const t[][2] = {
+        {MQTT("users_file: users"), "mqtt.users_file: users has no user"},
+        {MQTT("users: {a: {password: x}}, password_file: plain"), "plain has no user"},
+        {MQTT("acl_file: plain"), "mqtt.acl_file: plain has no rule"},
+        {USERS("a: {password: '" HASH "'}, b: {password: '" HASH "'}"), "looks like a hash"},
+        {USERS("a: {password_file: hashes}"), "mqtt.users.a: this password looks like a hash"},
+        {TREE("allow_publish_for_client: true") "mqtt: {namespace: '@m', acl_file: word}",
+         "also allows what"}};
+    (void)state;
+    write_file("users", "{}\n");
+    write_file("plain", "\xef\xbb\xbf# nobody\r\n");
+    write_file("hashes", "a:" HASH "\n");
+    write_file("word", "topic a\n");
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        assert_string_equal(configure(&c, t[i][0], no_variables), "");
+        dun_buf_byte(&c.warnings, 0);
+        const char *all = (const char *)c.warnings.data, *found = strstr(all, t[i][1]);
+        if (found == NULL || strstr(found + 1, t[i][1]) != NULL || strstr(all, "$7$") != NULL)
+            fail_msg("%s\n%s", t[i][0], all);
         config_deinit(&c);
     }
 }
@@ -258,6 +288,7 @@ static void tables_differ_by_name_password_and_acl(void **state)
         USERS("a: {password: x}, c: {password: y}"),
         USERS("a: {password: x}, b: {password: z}"),
         USERS("a: {password: x}, b: {password: y, disabled: true}"),
+        USERS("a: {password: x}, b: {password: y, acl: {deny: [a]}}"),
         USERS("a: {password: x}, b: {password: y, acl: {publish: [a]}}")};
     (void)state;
     assert_string_equal(configure(&c, USERS("a: {password: x}, b: {password: y}"), no_variables),
@@ -291,6 +322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_mqtt_raises_the_defaults),
         cmocka_unit_test(a_mistake_gets_one_error_without_the_password),
+        cmocka_unit_test(a_likely_mistake_gets_one_warning_without_the_hash),
         cmocka_unit_test(users_come_from_every_source_and_are_not_printed),
         cmocka_unit_test(a_fleet_exceeds_the_limits_of_the_main_file),
         cmocka_unit_test(a_reload_applies_the_users_of_the_same_namespace),

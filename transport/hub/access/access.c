@@ -67,6 +67,12 @@ static bool is_listed(const struct access_request *q, const struct hub_namespace
            acl_namespace_grants_to(ns, q->right, q->user, q->device, q->channel);
 }
 
+bool access_allows(const struct hub *h, const struct access_request *q, bool subscribed)
+{
+    const struct hub_namespace *ns = hub_ns(h, q->channel);
+    return ns != NULL && (namespace_allows(h, q, ns, q->right, subscribed) || is_listed(q, ns));
+}
+
 dun_err access_check_name(const struct hub *h, const struct access_request *q,
                           const struct hub_namespace *ns)
 {
@@ -136,6 +142,7 @@ static bool is_closed_pattern(const struct hub *h, const struct access_request *
 static dun_err check_basis(const struct hub *h, const struct access_request *q,
                            const struct hub_namespace *ns)
 {
+    if (q->ruling != ACCESS_UNRULED) return q->ruling == ACCESS_ALLOWED ? DUN_OK : DUN_E_DENIED;
     if (is_closed_pattern(h, q, ns)) return DUN_E_DENIED;
     switch (q->basis) {
     case ACCESS_BY_NAMESPACE: return check_namespace(h, q, ns);

@@ -18,6 +18,9 @@ enum access_basis {
     ACCESS_BY_SERVER
 };
 
+/* What the protocol's own rules have decided. A ruling replaces the namespace's options and all lists. */
+enum access_ruling { ACCESS_UNRULED, ACCESS_ALLOWED, ACCESS_REFUSED };
+
 /* What a subscriber asks for. It gets as much of it as it may have. */
 struct access_wishes {
     bool recoverable, positioned, join_leave;
@@ -27,6 +30,7 @@ struct access_wishes {
 struct access_request {
     enum rights_right right;
     enum access_basis basis;
+    enum access_ruling ruling;
     struct dun_slice channel;      /* see access_name_ok() */
     const struct session *session; /* holds the client's subscriptions; NULL for the server API */
     struct dun_slice user;         /* "" = anonymous */
@@ -73,6 +77,9 @@ dun_err access_decide(const struct hub *h, const struct access_request *q,
  * *out borrows from it and from @scratch. Errors: also DUN_E_MALFORMED for @terms. */
 dun_err access_decide_granted(const struct hub *h, struct access_request q, struct dun_slice terms,
                               struct dun_buf *scratch, struct access_grant *out) DUN_MUST_USE;
+
+/* Only whether the namespace's options or a list allow @q. It has no effect, not even on the log. */
+bool access_allows(const struct hub *h, const struct access_request *q, bool subscribed);
 
 /* Only the checks of the name, for a reader that needs no rights. @ns is the channel's namespace.
  * Errors: DUN_E_NAME and DUN_E_CONFIG, as above. */

@@ -169,12 +169,11 @@ const char *acl_mistake(const struct hub *h, struct dun_slice acl, enum rights_r
     return why;
 }
 
-/* Such a user's id would stand for more than one level, or for a level that wildcards leave out. */
-static bool fills_one_level(struct dun_slice user)
+bool acl_fills_one_level(struct dun_slice name)
 {
-    for (size_t i = 0; i < user.len; i++)
-        if (user.data[i] == '/' || user.data[i] == '+' || user.data[i] == '#') return false;
-    return user.len != 0 && user.data[0] != '$';
+    for (size_t i = 0; i < name.len; i++)
+        if (name.data[i] == '/' || name.data[i] == '+' || name.data[i] == '#') return false;
+    return name.len != 0 && name.data[0] != '$';
 }
 
 /* Appends the pattern that @entry stands for. Returns false if it matches nothing for @user. */
@@ -185,7 +184,7 @@ static bool expand(struct dun_slice entry, struct dun_slice user, struct dun_sli
         bool is_user = dun_slice_starts(entry, HUB_USER_MARK);
         size_t used = 1;
         if (is_user || dun_slice_starts(entry, HUB_DEVICE_MARK)) {
-            if (!fills_one_level(is_user ? user : device)) return false;
+            if (!acl_fills_one_level(is_user ? user : device)) return false;
             dun_buf_slice(out, is_user ? user : device);
             used = is_user ? strlen(HUB_USER_MARK) : strlen(HUB_DEVICE_MARK);
         } else {

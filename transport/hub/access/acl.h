@@ -36,6 +36,8 @@ bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right righ
 bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right right,
                              struct dun_slice user, struct dun_slice device,
                              struct dun_slice channel);
+/* Returns false if @name would stand for more than one level, or for a level that wildcards leave out. */
+bool acl_fills_one_level(struct dun_slice name);
 /* Appends @acl with both placeholders filled in. It leaves out the entries in which one cannot be. */
 void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice device,
                 struct dun_buf *out);

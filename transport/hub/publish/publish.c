@@ -84,6 +84,7 @@ static dun_err check_access(const struct hub *h, const struct publish_request *q
                                      .session = q->session,
                                      .user = q->user,
                                      .acl = q->acl,
+                                     .ruling = q->ruling,
                                      .device = q->device};
     if (is_events_channel(&h->options->mqtt, p->channel)) return DUN_E_DENIED;
     dun_err e = access_decide(h, &request, &grant);

@@ -3,6 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_PUBLISH_PUBLISH_H
 #define DUN_TRANSPORT_HUB_PUBLISH_PUBLISH_H
 
+#include "transport/hub/access/access.h"
 #include "transport/hub/conn/session_io.h"
 
 struct publish_request {
@@ -12,6 +13,7 @@ struct publish_request {
     uint32_t tag;               /* comes back with the result, in the protocol's replied() */
     struct dun_slice user, acl; /* of a client; see struct access_request */
     struct dun_slice device;    /* likewise */
+    enum access_ruling ruling;  /* likewise */
     bool approved;              /* the backend has allowed it */
     uint32_t bulk_bytes;        /* not 0: a part of a broadcast, which takes this much memory */
 };

@@ -92,10 +92,12 @@ struct mqtt_conn {
     uint8_t version; /* enum mqtt_version; 0 until its CONNECT has named one */
     uint8_t state;   /* enum mqtt_state */
     bool over_ws : 1, wants_problems : 1;
-    bool is_bridge : 1;   /* see struct mqtt_connect */
-    bool is_assigned : 1; /* the server has chosen its client id */
-    bool waits : 1;       /* its next packet cannot run yet */
-    bool is_held : 1;     /* the hub has put off a request, which no other may overtake */
+    bool is_bridge : 1; /* see struct mqtt_connect */
+    bool is_listed : 1; /* it has the `acl` of a listed user, and none of a token or the backend */
+    bool was_narrowed : 1; /* it has subscribed while mqtt_permit_narrows() */
+    bool is_assigned : 1;  /* the server has chosen its client id */
+    bool waits : 1;        /* its next packet cannot run yet */
+    bool is_held : 1;      /* the hub has put off a request, which no other may overtake */
     bool keeps_will : 1;
     bool has_will : 1;
     bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */

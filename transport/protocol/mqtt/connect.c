@@ -4,6 +4,7 @@
 #include "transport/protocol/mqtt/login.h"
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/subs.h"
+#include "transport/protocol/mqtt/users.h"
 
 enum {
     /* After so many, a client that still waits takes over whichever connection has its session. */
@@ -74,6 +75,15 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     }
     dun_err e = publish_prepare(c->session->hub, &q, &p);
     if (e == DUN_E_DENIED && mqtt_is_bridge_state(c, will->topic)) return true;
+    /* Mosquitto admits such a client, so a fleet may have had a forbidden will for years. */
+    if (e == DUN_E_DENIED && mqtt_users_rules(c->session->hub->options->mqtt.users).file != NULL) {
+        mqtt_log_refusal(
+            c, will->topic,
+            (struct mqtt_problem){
+                MQTT_NOT_AUTHORIZED,
+                "the client may not publish its will, so it is connected without one"});
+        return true;
+    }
     if (e != DUN_OK) {
         if (e == DUN_E_DENIED)
             mqtt_conn_refuse(c, will->topic,

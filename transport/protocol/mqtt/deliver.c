@@ -3,6 +3,8 @@
 
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/order.h"
+#include "transport/protocol/mqtt/permit.h"
+#include "transport/protocol/mqtt/rules.h"
 #include "transport/protocol/mqtt/window.h"
 
 enum { SHARED_MIN = 512 /* a smaller payload costs less to copy than to share */ };
@@ -66,6 +68,24 @@ static uint8_t qos_of(const struct mqtt_sub *ms, const struct mqtt_message *m)
     return m->qos < granted ? m->qos : granted;
 }
 
+static bool is_hidden(const struct mqtt_conn *c, const struct store_msg *m)
+{
+    return rules_delivery_checks_topic() && mqtt_permit_hides(c, store_msg_origin(m));
+}
+
+/* If a reload has made the rights of the members differ, @m waits for another member. The timer places the
+ * cursor again, whose refusal closes the connection and so returns its slots. */
+static bool leaves_to_others(struct mqtt_conn *c, struct mqtt_sub *ms, const struct store_msg *m)
+{
+    struct session *s = c->session;
+    if (!mqtt_sub_is_shared(ms) || !rules_unequal_member_leaves() || !is_hidden(c, m) ||
+        mqtt_permit_shares(c, sub_channel(ms->cursor)))
+        return false;
+    ms->must_rejoin = true;
+    if (s->due_s > session_now_s(s->hub) + 1) session_arm(s, session_now_s(s->hub) + 1);
+    return true;
+}
+
 bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
 {
     struct mqtt_conn *c = mqtt_conn(sub_session(cursor));
@@ -78,7 +98,10 @@ bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
     if (ms->position != NULL && mqtt_position_skips(ms->position, sub_offset_of(cursor, m),
                                                     sub_is_in_round(cursor), is_reliable))
         return true;
-    return mqtt_order_admits(c, ms, m) && (!is_reliable || mqtt_window_admits(c, ms));
+    if (leaves_to_others(c, ms, m) || !mqtt_order_admits(c, ms, m)) return false;
+    if (!is_reliable) return true;
+    if (!mqtt_window_has_room(c) && rules_hidden_passes_window() && is_hidden(c, m)) return true;
+    return mqtt_window_admits(c, ms);
 }
 
 static bool has_backlog(const struct mqtt_sub *ms)
@@ -178,6 +201,7 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     d.has_expiry = message->has_expiry;
     d.expiry_s = message->expiry_s;
     d.gap = ms->gap != HUB_GAP_NONE ? hub_gap_text(ms->gap) : NULL;
+    if (is_hidden(c, m)) return NULL;
     if ((ms->options & MQTT_OPTION_NO_LOCAL) != 0 && stored.publisher == c->publisher) return NULL;
     if (d.has_expiry && !take_waiting_time(c->session->hub, m, &d.expiry_s)) return NULL;
     if (!is_deliverable(c, &stored, &d)) return NULL;

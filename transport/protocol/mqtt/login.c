@@ -3,6 +3,7 @@
 
 #include "transport/codec/base64.h"
 #include "transport/codec/utf8.h"
+#include "transport/protocol/mqtt/rules.h"
 #include "transport/protocol/mqtt/users.h"
 
 /* ---- the backend ---- */
@@ -141,18 +142,26 @@ static enum login_result decide(struct mqtt_conn *c, const struct mqtt_connect *
     return r == LOGIN_TOKEN_INVALID && has_backend ? LOGIN_WAIT : r;
 }
 
-/* @listed: the ACL is from mqtt.users, so it may have placeholders. */
-static void take_grant(struct mqtt_conn *c, const struct login_grant *grant, bool listed)
+/* @listed: the ACL is from mqtt.users, so it may have placeholders. Returns false after a refusal. */
+static bool take_grant(struct mqtt_conn *c, const struct login_grant *grant, bool listed)
 {
     struct dun_buf expanded = {0};
     struct dun_slice acl = grant->claims.acl;
     identity_grant(&c->who, grant);
+    if (rules_login_refuses_disabled(
+            mqtt_users_is_disabled(c->session->hub->options->mqtt.users, grant->claims.sub))) {
+        mqtt_conn_refuse(c, dun_slice("", 0),
+                         (struct mqtt_problem){MQTT_NOT_AUTHORIZED, "this user is disabled"});
+        return false;
+    }
+    c->is_listed = listed;
     if (listed && acl.len != 0) {
         acl_expand(acl, grant->claims.sub, dun_blob_text(c->client), &expanded);
         acl = dun_buf_view(&expanded);
     }
     dun_blob_set(&c->acl, acl);
     dun_buf_deinit(&expanded);
+    return true;
 }
 
 static bool log_in_by_password(struct mqtt_conn *c, const struct mqtt_connect *p)
@@ -169,11 +178,9 @@ static bool log_in_by_password(struct mqtt_conn *c, const struct mqtt_connect *p
         return false;
     }
     if (r == LOGIN_GRANTED) r = decide(c, p, q, &grant);
-    if (r == LOGIN_GRANTED)
-        take_grant(c, &grant, q.known != NULL);
-    else
-        act_on(c, p, r, q.verdict);
-    return r == LOGIN_GRANTED;
+    if (r == LOGIN_GRANTED) return take_grant(c, &grant, q.known != NULL);
+    act_on(c, p, r, q.verdict);
+    return false;
 }
 
 /* This never waits for the backend, so the certificate is needed only once. */
@@ -191,11 +198,9 @@ static bool log_in_by_certificate(struct mqtt_conn *c, const struct mqtt_connect
     enum login_result r = login_check_peer(h);
     if (r == LOGIN_GRANTED)
         r = login_decide(c->session, &(struct login_request){.known = &claims}, &grant);
-    if (r == LOGIN_GRANTED)
-        take_grant(c, &grant, true);
-    else
-        act_on(c, p, r, NULL);
-    return r == LOGIN_GRANTED;
+    if (r == LOGIN_GRANTED) return take_grant(c, &grant, true);
+    act_on(c, p, r, NULL);
+    return false;
 }
 
 bool mqtt_login(struct mqtt_conn *c, const struct mqtt_connect *p)
@@ -205,8 +210,14 @@ bool mqtt_login(struct mqtt_conn *c, const struct mqtt_connect *p)
     struct dun_buf name = {0};
     if (s->extra->asking != NULL) return false;
     bool certified = ops->take_certificate != NULL && ops->take_certificate(s, &name);
-    bool granted =
-        certified ? log_in_by_certificate(c, p, dun_buf_view(&name)) : log_in_by_password(c, p);
+    bool granted = false;
+    if (certified)
+        granted = log_in_by_certificate(c, p, dun_buf_view(&name));
+    else if (rules_login_needs_certificate(s->hub->options->mqtt.require_certificate))
+        refuse(c, p, MQTT_NOT_AUTHORIZED,
+               "this server needs a client certificate, at its port for TLS");
+    else
+        granted = log_in_by_password(c, p);
     dun_buf_deinit(&name);
     return granted;
 }

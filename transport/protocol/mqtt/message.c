@@ -4,6 +4,7 @@
 #include "transport/codec/json.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
+#include "transport/protocol/mqtt/permit.h"
 
 enum { FLAG_QOS = 3, FLAG_RETAIN = 4, FLAG_EXPIRY = 8, HASH_BYTES = 8, EXPIRY_BYTES = 4 };
 
@@ -79,8 +80,10 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
         *problem =
             (struct mqtt_problem){MQTT_BAD_PAYLOAD, "the payload is marked as UTF-8, but is not"};
     else
-        return true;
-    return false;
+        *problem = (struct mqtt_problem){0};
+    if (problem->why != NULL) return false;
+    out->ruling = mqtt_permit_publish(c, p->channel);
+    return true;
 }
 
 bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem)

@@ -42,6 +42,7 @@ struct mqtt_sub {
     bool is_at_values : 1;   /* its next message lies beyond `values_at` */
     bool lags : 1;           /* order_lags() before its cursor last read */
     bool is_leaving : 1;     /* an UNSUBSCRIBE waits for its retained messages */
+    bool must_rejoin : 1;    /* a member of a share has to pass the check of its rights again */
     char filter[];
 };
 

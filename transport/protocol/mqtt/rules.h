@@ -22,6 +22,17 @@ enum mqtt_mutation {
     MUTATION_WINDOW_IGNORES_DELAY,
     MUTATION_WINDOW_GROWS_UNUSED,
     MUTATION_NEAR_WINDOW_UNLIMITED,
+    MUTATION_NAME_WIDENS_GRANT,
+    MUTATION_NAME_ESCAPES_DENIAL,
+    MUTATION_GRANT_BEATS_DENIAL,
+    MUTATION_HIDDEN_IS_SENT,
+    MUTATION_HIDDEN_NEEDS_WINDOW,
+    MUTATION_NARROWING_FORGOTTEN,
+    MUTATION_HIDDEN_SUBSCRIBER_PUBLISHES,
+    MUTATION_UNEQUAL_MEMBER_JOINS,
+    MUTATION_UNEQUAL_MEMBER_STAYS,
+    MUTATION_DISABLED_LOGS_IN,
+    MUTATION_CERTIFICATE_OPTIONAL,
     MQTT_MUTATION_END
 };
 
@@ -119,6 +130,72 @@ static inline bool rules_window_grows_when_full(bool holds_back)
 static inline bool rules_near_window_fits_keep_alive(bool is_near)
 {
     return is_near && !DUN_MUTATE(MUTATION_NEAR_WINDOW_UNLIMITED);
+}
+
+/* The client id "lamp/set" would reach into the topics of the client "lamp". */
+static inline bool rules_grant_needs_plain_name(void)
+{
+    return !DUN_MUTATE(MUTATION_NAME_WIDENS_GRANT);
+}
+
+/* A client could otherwise escape a denial by the choice of its id. */
+static inline bool rules_denial_takes_any_name(void)
+{
+    return !DUN_MUTATE(MUTATION_NAME_ESCAPES_DENIAL);
+}
+
+/* An operator who denies a topic cannot know all that tokens and the namespace grant. */
+static inline bool rules_denial_wins(bool is_denied)
+{
+    return is_denied && !DUN_MUTATE(MUTATION_GRANT_BEATS_DENIAL);
+}
+
+/* A granted filter may match topics that its client may not read, or may read no longer. */
+static inline bool rules_delivery_checks_topic(void)
+{
+    return !DUN_MUTATE(MUTATION_HIDDEN_IS_SENT);
+}
+
+/* A hidden message that waited for the window would hold back the saved position, and so the backlog. */
+static inline bool rules_hidden_passes_window(void)
+{
+    return !DUN_MUTATE(MUTATION_HIDDEN_NEEDS_WINDOW);
+}
+
+/* A reload may remove mqtt.acl_file, but the wide filters that were granted with it remain. */
+static inline bool rules_narrowing_lasts(bool was_narrowed)
+{
+    return was_narrowed && !DUN_MUTATE(MUTATION_NARROWING_FORGOTTEN);
+}
+
+/* Where every filter is granted, a subscription proves no right, so it must not lead to another. */
+static inline bool rules_subscriber_must_read(void)
+{
+    return !DUN_MUTATE(MUTATION_HIDDEN_SUBSCRIBER_PUBLISHES);
+}
+
+/* Each message of a share is offered to one member, so all members must be able to read the same. */
+static inline bool rules_share_needs_equal_rights(void)
+{
+    return !DUN_MUTATE(MUTATION_UNEQUAL_MEMBER_JOINS);
+}
+
+/* A reload may make the rights of a share's members differ after they have joined. */
+static inline bool rules_unequal_member_leaves(void)
+{
+    return !DUN_MUTATE(MUTATION_UNEQUAL_MEMBER_STAYS);
+}
+
+/* A stolen device still has its password, its token or its certificate. */
+static inline bool rules_login_refuses_disabled(bool is_disabled)
+{
+    return is_disabled && !DUN_MUTATE(MUTATION_DISABLED_LOGS_IN);
+}
+
+/* The plain port and WebSocket have no handshake that could demand a certificate. */
+static inline bool rules_login_needs_certificate(bool is_required)
+{
+    return is_required && !DUN_MUTATE(MUTATION_CERTIFICATE_OPTIONAL);
 }
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "transport/protocol/mqtt/deliver.h"
 #include "transport/protocol/mqtt/order.h"
+#include "transport/protocol/mqtt/permit.h"
 #include "transport/protocol/mqtt/rules.h"
 
 enum { PLACING_MAX = DUN_CLIENT_COMMANDS_MAX / 4 /* cursors that wait for the hub at a time */ };
@@ -36,6 +37,11 @@ static struct mqtt_problem problem_of_access(dun_err e)
     if (e == DUN_E_OVERLOADED)
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
                                      "too many new filters; see new_channels_per_minute"};
+    if (e == DUN_E_CONFLICT)
+        return (struct mqtt_problem){
+            MQTT_NOT_AUTHORIZED,
+            "the members of this share could have different rights, by their client ids or tokens; "
+            "grant the whole filter, and deny nothing in it by client id"};
     if (e == DUN_E_CONFIG)
         return (struct mqtt_problem){MQTT_BAD_FILTER, "the namespace has allow_wildcards: false"};
     return (struct mqtt_problem){
@@ -43,10 +49,14 @@ static struct mqtt_problem problem_of_access(dun_err e)
         "neither the user's acl nor the namespace's options allow it to subscribe to this filter"};
 }
 
-static dun_err decide(const struct mqtt_conn *c, struct dun_slice channel, bool resumes,
-                      struct access_grant *out)
+/* Errors: those of access_decide(), and DUN_E_CONFLICT if the client may not be a member of this share. */
+static dun_err decide(const struct mqtt_conn *c, struct dun_slice filter, struct dun_slice channel,
+                      bool resumes, struct access_grant *out)
 {
+    if (is_share(filter) && rules_share_needs_equal_rights() && !mqtt_permit_shares(c, channel))
+        return DUN_E_CONFLICT;
     const struct access_request q = {.right = RIGHTS_SUBSCRIBE,
+                                     .ruling = mqtt_permit_subscribe(c, channel),
                                      .channel = channel,
                                      .session = c->session,
                                      .user = dun_blob_text(c->who.user),
@@ -82,7 +92,7 @@ struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice f
         c->stored_bytes + session_sub_bytes(filter) > SESSION_SUBS_BYTES_MAX)
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
                                      "the filters of a session may take at most 960 KiB"};
-    dun_err e = decide(c, channel, false, &grant);
+    dun_err e = decide(c, filter, channel, false, &grant);
     return e == DUN_OK ? (struct mqtt_problem){0} : problem_of_access(e);
 }
 
@@ -199,13 +209,16 @@ static void place(struct mqtt_conn *c, struct mqtt_sub *ms)
     struct dun_slice channel;
     struct access_grant grant;
     bool fits = mqtt_channel_of(c, pattern_of(mqtt_sub_filter(ms)), text, &channel);
-    dun_err e = fits ? decide(c, channel, ms->passed != 0, &grant) : DUN_E_NAME;
+    dun_err e =
+        fits ? decide(c, mqtt_sub_filter(ms), channel, ms->passed != 0, &grant) : DUN_E_NAME;
     if (e != DUN_OK) {
         refuse_sub(c, ms, problem_of_access(e));
         return;
     }
     grant.sub.recoverable = grant.sub.positioned = grant.sub.deletions = true;
     grant.sub.joins = false;
+    if (mqtt_permit_hides(c, channel)) grant.sub.listed = grant.sub.announced = false;
+    c->was_narrowed = mqtt_permit_narrows(c);
     ms->cursor = sub_create(c->session, channel, grant.ns, &grant.sub);
     if (ms->cursor == NULL) {
         refuse_sub(c, ms, (struct mqtt_problem){MQTT_QUOTA_EXCEEDED, BUDGET_REFUSAL});
@@ -270,6 +283,11 @@ void mqtt_sub_restart(struct session *s, struct sub *cursor)
 
 void mqtt_subs_retry(struct mqtt_conn *c)
 {
+    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
+        if (!mqtt_sub_is_shared(ms)) break;
+        if (ms->must_rejoin && ms->cursor != NULL) drop_cursor(c, ms);
+        ms->must_rejoin = false;
+    }
     if (c->work == NULL || dun_list_empty(&c->work->failed)) return;
     dun_list_splice(&c->work->unplaced, &c->work->failed);
     session_wake(c->session);
@@ -321,7 +339,7 @@ static bool has_lost_right(const struct mqtt_conn *c, const struct mqtt_sub *ms)
     struct dun_slice channel;
     struct access_grant grant;
     bool fits = mqtt_channel_of(c, pattern_of(mqtt_sub_filter(ms)), text, &channel);
-    dun_err e = fits ? decide(c, channel, true, &grant) : DUN_E_NAME;
+    dun_err e = fits ? decide(c, mqtt_sub_filter(ms), channel, true, &grant) : DUN_E_NAME;
     if (e == DUN_OK || e == DUN_E_OVERLOADED) return false;
     mqtt_log_refusal(c, mqtt_sub_filter(ms),
                      (struct mqtt_problem){

@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
-#include "transport/codec/utf8.h"
 
 #include <sodium.h>
 #include <stdatomic.h>
@@ -19,24 +18,8 @@ struct user {
 struct mqtt_users {
     atomic_uint refs;
     struct dun_map by_name;
+    struct mqtt_rules rules;
 };
-
-bool mqtt_users_is_name(struct dun_slice name)
-{
-    for (size_t i = 0; i < name.len; i++)
-        if (name.data[i] < ' ' || name.data[i] == 0x7f) return false;
-    return name.len != 0 && name.len <= MQTT_USER_NAME_MAX && utf8_valid(name);
-}
-
-/* The key need not be secret, because only the operator chooses the names in a table. */
-uint64_t mqtt_users_hash(struct dun_slice name)
-{
-    static const uint8_t key[crypto_shorthash_KEYBYTES];
-    uint64_t hash;
-    _Static_assert(sizeof hash == crypto_shorthash_BYTES, "it is filled");
-    crypto_shorthash((uint8_t *)&hash, name.data, name.len, key);
-    return hash;
-}
 
 static struct dun_slice name_of(const struct user *u)
 {
@@ -84,6 +67,16 @@ bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
     return true;
 }
 
+void mqtt_users_set_rules(struct mqtt_users *users, struct mqtt_rules rules)
+{
+    users->rules = rules;
+}
+
+struct mqtt_rules mqtt_users_rules(const struct mqtt_users *users)
+{
+    return users == NULL ? (struct mqtt_rules){0} : users->rules;
+}
+
 /* Those who share a table may change nothing but its count of references. */
 static struct mqtt_users *writable(const struct mqtt_users *users)
 {
@@ -105,6 +98,8 @@ void mqtt_users_unref(const struct mqtt_users *users)
         dun_free(u);
     }
     dun_map_deinit(&mine->by_name);
+    mqtt_acl_destroy(mine->rules.listed);
+    mqtt_acl_destroy(mine->rules.file);
     dun_free(mine);
 }
 
@@ -115,7 +110,10 @@ size_t mqtt_users_count(const struct mqtt_users *users)
 
 bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b)
 {
-    if (mqtt_users_count(a) != mqtt_users_count(b)) return false;
+    struct mqtt_rules x = mqtt_users_rules(a), y = mqtt_users_rules(b);
+    if (mqtt_users_count(a) != mqtt_users_count(b) || !mqtt_acl_equal(x.listed, y.listed) ||
+        !mqtt_acl_equal(x.file, y.file))
+        return false;
     if (a == NULL) return true;
     DUN_MAP_EACH (u, &a->by_name, struct user, node) {
         const struct user *other = find_user(b, name_of(u));

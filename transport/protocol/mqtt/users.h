@@ -1,17 +1,15 @@
-/* transport/protocol/mqtt/users.h: the users that the configuration lists for MQTT, by name.
+/* transport/protocol/mqtt/users.h: the users that the configuration lists for MQTT, by name, and
+ * the rules of mqtt.acl_file, which a reload replaces together with them.
  * Threads: a table does not change once it is in use, so any thread may read it. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_USERS_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_USERS_H
 
 #include "base/slice.h"
 #include "transport/codec/password_hash.h"
+#include "transport/protocol/mqtt/acl_table.h"
+#include "transport/protocol/mqtt/user_name.h"
 
-enum { MQTT_USER_NAME_MAX = 255 /* bytes */ };
-
-/* Whether @name is 1 to MQTT_USER_NAME_MAX bytes of UTF-8 without control characters. */
-bool mqtt_users_is_name(struct dun_slice name);
-
-/* Except in mqtt_users_add(), NULL is a table without users. */
+/* Except in the functions that change it, NULL is a table without users. */
 struct mqtt_users;
 
 struct mqtt_users *mqtt_users_create(void); /* with one reference */
@@ -19,10 +17,16 @@ struct mqtt_users *mqtt_users_create(void); /* with one reference */
  * @password is NULL can log in only with a certificate. */
 bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
                     const struct password_hash *password, struct dun_slice acl, bool is_disabled);
+struct mqtt_rules {
+    struct mqtt_acl *listed; /* the users' `acl`, with its denials, which its JSON lacks */
+    struct mqtt_acl *file;   /* NULL: mqtt.acl_file is not set */
+};
+
+void mqtt_users_set_rules(struct mqtt_users *users, struct mqtt_rules rules); /* it owns them */
+struct mqtt_rules mqtt_users_rules(const struct mqtt_users *users);
 const struct mqtt_users *mqtt_users_ref(const struct mqtt_users *users);
 void mqtt_users_unref(const struct mqtt_users *users);
 
-uint64_t mqtt_users_hash(struct dun_slice name); /* for a map of the configured names */
 size_t mqtt_users_count(const struct mqtt_users *users);
 bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
 /* A disabled user may not log in by any means. mqtt_users_check() does not look at this. */

@@ -3,10 +3,12 @@
 #include "../../hub_fixture.h"
 
 #include "cluster/format.h"
+#include "transport/protocol/mqtt/acl_file.h"
 #include "transport/protocol/mqtt/conn.h"
 #include "transport/protocol/mqtt/mqtt.h"
 #include "transport/protocol/mqtt/rules.h"
 #include "transport/protocol/mqtt/subs.h"
+#include "transport/protocol/mqtt/users.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -534,12 +536,177 @@ static void a_member_that_has_stalled_takes_one_job_at_a_time(void **state)
     }
 }
 
+/* Does what a reload does with an acl_file of @text, or without one if that is NULL. */
+static void use_acl_file(const char *text)
+{
+    struct mqtt_users *users = mqtt_users_create();
+    struct mqtt_rules rules = {.file = text == NULL ? NULL : mqtt_acl_create()};
+    struct dun_slice user = dun_slice("", 0);
+    for (struct dun_slice rest = dun_slice_str(text == NULL ? "" : text); rest.len != 0;)
+        assert_null(mqtt_acl_read_line(rules.file, dun_slice_take(&rest, '\n'), &user));
+    mqtt_users_set_rules(users, rules);
+    mqtt_users_unref(f->options.mqtt.users);
+    f->options.mqtt.users = users;
+    f->options.insecure = false;
+}
+
+/* MQTT 3.1.1 refuses a publish by closing the connection. */
+static void expect_refusal(struct fx_client *c, const char *publish)
+{
+    say(c, publish);
+    run(true);
+    assert_int_equal(c->got.len, 0);
+    assert_int_not_equal(c->s.phase, SESSION_OPEN);
+}
+
+static void a_client_id_cannot_reach_below_another(void **state)
+{
+    (void)state;
+    use_acl_file("pattern write %c/#");
+    retain(connect_lamp(CONNECT, "20 (00 00)"), "33 ('lamp/set' 0001 31)");
+    expect_refusal(connect_lamp("10 ('MQTT' 04 02 0000 'lamp/set')", "20 (00 00)"),
+                   "33 ('lamp/set' 0001 31)");
+}
+
+static void a_client_id_cannot_escape_a_denial(void **state)
+{
+    (void)state;
+    use_acl_file("pattern write #\npattern deny %c/key");
+    expect_refusal(connect_lamp("10 ('MQTT' 04 02 0000 'a/b')", "20 (00 00)"),
+                   "32 ('a/b/key' 0001 31)");
+}
+
+static void a_denial_wins_in_an_open_namespace(void **state)
+{
+    (void)state;
+    use_acl_file("topic deny b");
+    f->options.insecure = true;
+    struct fx_client *c = connect_lamp(CONNECT, "20 (00 00)");
+    retain(c, "33 ('a' 0001 31)");
+    expect_refusal(c, "33 ('b' 0001 31)");
+}
+
+static struct fx_client *lamp_with_wide_filter(void)
+{
+    use_acl_file("topic read a");
+    struct fx_client *c = subscribed_lamp();
+    say(c, "82 (0002 'b' 01)");
+    run(true);
+    expect(c, "90 (0002 01)");
+    return c;
+}
+
+static void a_wide_filter_gets_only_what_it_may_read(void **state)
+{
+    (void)state;
+    struct fx_client *c = lamp_with_wide_filter();
+    fx_publish(f, "@t:b", "1");
+    fx_publish(f, "@t:a", "2");
+    run(true);
+    expect(c, "32 ('a' 0000 32)");
+    /* The message is unacknowledged when the right goes, and the session goes on without it. */
+    say(c, "e0 00");
+    run(true);
+    use_acl_file("topic read b");
+    fx_publish(f, "@t:b", "3");
+    c = connect_lamp(CONNECT, "20 (01 00)");
+    expect(c, "32 ('b' 0000 33)");
+    assert_int_equal(c->got.len, 0);
+}
+
+static void a_hidden_message_needs_no_window(void **state)
+{
+    (void)state;
+    use_acl_file("topic read a\ntopic read c");
+    struct fx_client *c = connect_lamp("10 ('MQTT' 05 02 0000 (21 0001) 'lamp')", "20");
+    say(c, "82 (0001 () 'a' 01 'b' 01 'c' 00)");
+    run(true);
+    c->got.len = 0;
+    fx_publish(f, "@t:a", "1");
+    fx_publish(f, "@t:b", "2");
+    fx_publish(f, "@t:c", "3");
+    run(true);
+    expect(c, "32 ('a' 0000 () 31)");
+    assert_true(dun_slice_eq(dun_buf_view(&c->got), bytes_of("30 ('c' () 33)")));
+}
+
+static void a_wide_filter_stays_narrow_without_its_file(void **state)
+{
+    (void)state;
+    struct fx_client *c = lamp_with_wide_filter();
+    use_acl_file(NULL);
+    fx_publish(f, "@t:b", "1");
+    run(true);
+    assert_int_equal(c->got.len, 0);
+}
+
+static void a_hidden_topic_makes_no_publisher(void **state)
+{
+    (void)state;
+    struct fx_client *c = lamp_with_wide_filter();
+    say(c, "32 ('a' 0001 31)");
+    run(true);
+    assert_int_equal(c->s.phase, SESSION_OPEN);
+    c->got.len = 0;
+    expect_refusal(c, "32 ('b' 0001 31)");
+}
+
+static void a_share_refuses_rights_by_client_id(void **state)
+{
+    (void)state;
+    use_acl_file("pattern read %c");
+    struct fx_client *owner = member("10 ('MQTT' 04 02 0000 'a')");
+    struct fx_client *other = member("10 ('MQTT' 04 02 0000 'b')");
+    run(true);
+    expect(owner, "90 (0001 01)");
+    expect(other, "90 (0001 80)");
+}
+
+static void a_member_that_loses_a_right_leaves_its_messages(void **state)
+{
+    enum { JOBS = 64 };
+    (void)state;
+    use_acl_file("topic read a");
+    struct fx_client *owner = member("10 ('MQTT' 04 02 0000 'a')");
+    struct fx_client *other = member("10 ('MQTT' 04 02 0000 'b')");
+    run(true);
+    expect(owner, "90 (0001 01)");
+    expect(other, "90 (0001 01)");
+    use_acl_file("pattern read %c");
+    for (int i = 0; i < JOBS; i++)
+        fx_publish(f, "@t:a", "1");
+    size_t taken = take_all(owner);
+    fx_time(f, 2000);
+    assert_int_equal(taken + take_all(owner), JOBS);
+    assert_int_equal(other->got.len, 0);
+    assert_int_not_equal(other->s.phase, SESSION_OPEN);
+}
+
+static void a_disabled_user_is_refused(void **state)
+{
+    struct mqtt_users *users = mqtt_users_create();
+    const struct password_hash password = password_hash_of(dun_slice_str("p"));
+    (void)state;
+    assert_true(mqtt_users_add(users, dun_slice_str("u"), &password, dun_slice("", 0), true));
+    f->options.mqtt.users = users;
+    (void)connect_lamp("10 ('MQTT' 04 c2 0000 'lamp' 'u' 'p')", "20 (00 05)");
+}
+
+static void a_required_certificate_is_missed(void **state)
+{
+    (void)state;
+    f->options.mqtt.require_certificate = true;
+    (void)connect_lamp(CONNECT, "20 (00 05)");
+}
+
 static int set_up(void **state)
 {
     (void)state;
     static const struct hub_namespace namespaces[] = {
         {.store = {.name = "", .history_size = 1000, .history_ttl_ms = 300000}},
-        {.store = {.name = "@t", .history_size = 1000, .history_ttl_ms = 300000}}};
+        {.store = {.name = "@t", .history_size = 1000, .history_ttl_ms = 300000},
+         .allow_publish_for_subscriber = true,
+         .allow_publish_for_anonymous = true}};
     const struct store_namespace kept[] = {hub_namespace_store(&namespaces[0]),
                                            hub_namespace_store(&namespaces[1])};
     f = fx_create();
@@ -558,6 +725,7 @@ static int tear_down(void **state)
     (void)state;
     while (client_count != 0)
         fx_client_destroy(clients[--client_count]);
+    mqtt_users_unref(f->options.mqtt.users);
     fx_destroy(f);
     return 0;
 }
@@ -584,6 +752,18 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_trickle_leaves_the_window_small, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_near_client_has_a_window_that_fits_its_keep_alive, set_up,
                                     tear_down),
+    cmocka_unit_test_setup_teardown(a_client_id_cannot_reach_below_another, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_client_id_cannot_escape_a_denial, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_denial_wins_in_an_open_namespace, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_wide_filter_gets_only_what_it_may_read, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_hidden_message_needs_no_window, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_wide_filter_stays_narrow_without_its_file, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_hidden_topic_makes_no_publisher, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_share_refuses_rights_by_client_id, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_member_that_loses_a_right_leaves_its_messages, set_up,
+                                    tear_down),
+    cmocka_unit_test_setup_teardown(a_disabled_user_is_refused, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_required_certificate_is_missed, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_distant_client_gets_a_large_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_stall_is_forgotten_after_a_small_batch, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
