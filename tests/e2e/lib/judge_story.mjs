@@ -7,7 +7,7 @@ const MANY_FILTERS = ['many/#', 'many/+', '#'];
 export const PEERS = ['n1', 'n2', 'n3', 'e1'];
 
 /** Mulberry32, which gives unrelated numbers for neighbouring seeds. */
-function dice(seed) {
+export function dice(seed) {
   let state = seed;
   const next = () => {
     state = (state + 0x6d2b79f5) | 0;
