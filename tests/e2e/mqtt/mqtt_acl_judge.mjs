@@ -1,5 +1,5 @@
 // Gives random ACL files to a real Mosquitto and to Dunlin, and compares who can publish, read and leave a will where.
-// Dunlin must never grant more. It may grant less only to a client whose name cannot fill one level of a pattern.
+// Dunlin must never grant more. It may grant less only to a client whose name has a / or a leading $.
 // DUN_SEED is the first file's seed, and DUN_FILES their number.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ const WITH_WILL = 0x04;
 const WRITER = ['user writer', ...['#', '$x/#', '$SYS/#'].map((filter) => `topic ${filter}`)];
 
 const times = (count, make) => Array.from({ length: count }, (_, i) => make(i));
-const isPlain = (name = '') => !/[/+#]|^\$/.test(name);
+const isPlain = (name = '') => !/\/|^\$/.test(name);
 
 function caseOf(seed) {
   const { between, chance, oneOf } = dice(seed);
