@@ -43,6 +43,7 @@ probe_package() {
         [[ -z $(probe_pkg_config 'libllhttp >= 9.2') ]] || probe_header 'llhttp >= 9.2 or http-parser' http_parser.h
         ;;
     libmsgpack-dev) probe_header msgpack-c msgpack.h ;;
+    libnginx-mod-stream) [[ -e /usr/share/nginx/modules/ngx_stream_module.so ]] || echo "the stream module of nginx" ;;
     libnng-dev) probe_header NNG nng/nng.h ;;
     librdkafka-dev) grep -sqx DUN_KAFKA:BOOL=OFF build/release/CMakeCache.txt || probe_pkg_config rdkafka ;;
     libsodium-dev) probe_pkg_config libsodium ;;

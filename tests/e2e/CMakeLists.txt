@@ -32,7 +32,8 @@ add_dependencies(first_tier false_disk)
 # Each test in protocol/ is also NAME_at_edge, in which all its peers are edges, and so are these:
 set(also_at_edge abuse busy_peer current_reads limits namespaces reload reload_states)
 list(APPEND also_at_edge mqtt_clients mqtt_connections mqtt_logins mqtt_malformed mqtt_messages mqtt_retained
-                         mqtt_order mqtt_sessions mqtt_shares mqtt_state mqtt_transports mqtt_backlogs mqtt_window)
+                         mqtt_order mqtt_sessions mqtt_shares mqtt_state mqtt_transports mqtt_backlogs mqtt_window
+                         mqtt_rights)
 # These test what a peer does before it looks at a channel, or only the client's side. Its role plays no part.
 set(not_at_edge app_publishers
                 backend_servers certificates example_pages examples key_sets ktls providers standards
@@ -207,6 +208,11 @@ dun_e2e_test(mqtt_logins 200 FULL asan)
 dun_e2e_test(mqtt_firmware 400 FULL asan)
 dun_e2e_test(mqtt_presence 900 LOAD 2 MEASURES FULL asan tsan)
 dun_e2e_test(mqtt_lockout 200 FULL asan tsan)
+dun_e2e_test(mqtt_rights 200 GATE asan)
+dun_e2e_test(mqtt_acl_judge 2400 LOAD 2)
+dun_e2e_test(mqtt_find 200 LOAD 2 FULL asan)
+dun_e2e_test(mqtt_bridge 200)
+dun_e2e_test(mqtt_proxies 200)
 dun_e2e_test(mqtt_clients 200)
 dun_e2e_test(mqtt_usage 200 LOAD 2)
 dun_e2e_test(mqtt_operations 200 GATE tsan FULL asan)

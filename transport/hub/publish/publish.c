@@ -63,7 +63,6 @@ static dun_err choose_options(struct hub *h, struct hub_publish *pub)
     return DUN_OK;
 }
 
-/* Sets *@p to the message of @q with its namespace, unless the error is a refusal. */
 /* Only the store publishes there, so that nobody can forge a connection event. */
 static bool is_events_channel(const struct mqtt_options *o, struct dun_slice channel)
 {
@@ -71,6 +70,7 @@ static bool is_events_channel(const struct mqtt_options *o, struct dun_slice cha
            dun_slice_is(channel, o->events_topic);
 }
 
+/* Sets *@p to the message of @q with its namespace, unless the error is a refusal. */
 static dun_err check_access(const struct hub *h, const struct publish_request *q,
                             struct hub_publish *p)
 {
