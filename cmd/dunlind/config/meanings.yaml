@@ -392,20 +392,20 @@
 - key: mqtt.client_ca
   meaning: >-
     A PEM file of the authorities that sign the certificates of MQTT clients. It needs `mqtt.tls_listen`, and also applies
-    to `mqtt.proxy_protocol`. A certificate's common name, or else its first DNS name, is the user, who needs no password
+    to `mqtt.proxy_protocol`. A certificate's first common name, or else its first DNS name, is the user, who needs no password
     in `mqtt.users`. A certificate that does not verify fails the handshake. A client without one logs in as usual.
 - key: mqtt.crl_file
   meaning: >-
     A PEM file of revocation lists from the authorities in `mqtt.client_ca`. It [locks out](../build/mqtt.md#lock-a-device-out)
-    the clients whose certificates it lists.
+    the clients whose certificates or intermediate authorities it lists.
 - key: mqtt.require_certificate
-  meaning: Admits only clients with a certificate of `mqtt.client_ca`, on every transport.
+  meaning: Admits only clients with a certificate of `mqtt.client_ca`, and so none at the plain port or over WebSocket.
 - key: mqtt.users
   meaning: >-
     A map from user names to their logins. Each user has one of `password`, `password_file` and `password_hash`. A hash
-    is one of `mosquitto_passwd`: `$6$...`, or `$7$...` with at most 10,000 iterations. The optional `acl` adds rights,
-    in the lists `subscribe` and `publish`. Each has up to 64 topic filters, in which `{user}` stands for the user name
-    and `{client}` for the client id.
+    is one of `mosquitto_passwd`: `$6$...`, or `$7$...` with at most 10,000 iterations. With `disabled: true`, the user
+    cannot log in by any means. The optional `acl` adds rights in the lists `subscribe` and `publish`, and takes them away in
+    `deny`. Each has up to 64 topic filters, in which `{user}` stands for the user name and `{client}` for the client id.
 - key: mqtt.users_file
   meaning: >-
     A YAML file of up to 64 MiB with further users, in the form of `mqtt.users`. Use it for a fleet, since the
@@ -416,16 +416,19 @@
     user in `mqtt.users` without a password.
 - key: mqtt.acl_file
   meaning: >-
-    A file of [rights](../build/mqtt.md#logins-and-rights) in the form of Mosquitto's `acl_file`. It implies `mqtt.narrow_filters`.
+    A file of up to 64 MiB with [rights](../build/mqtt.md#mosquittos-acl-file), in the form of Mosquitto's `acl_file`. It
+    implies `mqtt.narrow_filters`.
 - key: mqtt.narrow_filters
-  meaning: Grants a filter that is wider than the client's rights, and delivers only the topics that the client may read.
+  meaning: >-
+    Grants [every filter](../build/mqtt.md#filters-that-are-wider-than-the-rights), and delivers only the topics that the
+    client may read.
 - key: mqtt.drop_refused
   meaning: >-
     Acknowledges and drops a [refused publish](../build/mqtt.md#refusals) that a client of MQTT 3.1 or 3.1.1 repeats in
     another connection, if the refusal is permanent. Otherwise each repeat closes the connection again.
 - key: mqtt.will_grace
   meaning: >-
-    How long a [will waits](../build/mqtt.md#what-survives-what) for its client to return, if the peer itself has ended
+    How long a [will waits](../build/mqtt.md#late-wills) for its client to return, if the peer itself has ended
     the connection. It needs format level 3.
 - key: mqtt.events_topic
   meaning: >-
