@@ -427,6 +427,7 @@
     Acknowledges and drops a [refused publish](../build/mqtt.md#refusals) that a client of MQTT 3.1 or 3.1.1 repeats in
     another connection, if the refusal is permanent. Otherwise each repeat closes the connection again.
 - key: mqtt.will_grace
+  default_means: no grace
   meaning: >-
     How long a [will waits](../build/mqtt.md#late-wills) for its client to return, if the peer itself has ended
     the connection. It needs format level 3.
