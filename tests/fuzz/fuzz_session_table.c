@@ -128,6 +128,12 @@ static bool is_alive(const void *ctx, const char *peer, uint64_t boot)
     return peer[0] != 'd';
 }
 
+static uint64_t silence_ms(const void *ctx, const char *peer, uint64_t boot)
+{
+    (void)ctx, (void)peer, (void)boot;
+    return SESSIONS_GRACE_MS;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
@@ -142,7 +148,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         now_ms += (mode >> SECONDS_SHIFT) * 1000ULL;
         encode_step(&in, mode, &op);
         apply(a, b, now_ms, &op);
-        struct sessions_judge judge = {is_alive, NULL, now_ms, now_ms, NULL};
+        struct sessions_judge judge = {is_alive, NULL, now_ms, now_ms,
+                                       step % 2 == 0 ? NULL : silence_ms};
         if ((mode & CLEAN) != 0 && store_sessions_clean(a, 0, &judge, &op))
             apply(a, b, now_ms, &op);
         if ((mode & COPY) != 0) copy_again(a, b);
