@@ -39,5 +39,5 @@ export async function startMosquitto(more = []) {
     assert.equal(server.status, undefined, server.stderr);
     return server.stderr.match(/mosquitto version (\S+) running/);
   });
-  return { name: `Mosquitto ${version}`, ports: { mqtt: port } };
+  return { name: `Mosquitto ${version}`, ports: { mqtt: port }, signal: (name) => server.child.kill(name) };
 }
