@@ -421,6 +421,8 @@ static const char *why_edge_unready(const struct node *n, const struct edge_heal
                        n->groups.shared.draining ? "draining: this peer is stopping" : "");
         return n->groups.shared.draining ? "draining" : "";
     }
+    /* A new voter reads a cache until its promotion, but only a voter's reason names the remedy. */
+    if (s->voter && s->code[0] != '\0') return s->code;
     if (h->voter_unready) {
         (void)snprintf(s->reason, sizeof s->reason,
                        "no voter is ready for this edge; ask %.63s why", s->edge.voter);

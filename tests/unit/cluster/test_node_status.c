@@ -92,6 +92,23 @@ static void a_voter_that_dies_is_never_taken_for_a_closed_port(void **state)
     net_destroy(t);
 }
 
+static void a_new_voter_gives_a_voters_reason_before_its_promotion(void **state)
+{
+    (void)state;
+    struct net *t = start_all();
+    (void)net_ask(t, 0, net_voters("124"));
+    for (int ms = 0; ms < 10000 && !edge_status(t).voter; ms++)
+        net_run(t, 1);
+    for (uint32_t i = 0; i < EDGE; i++)
+        net_down(t, i);
+    net_run(t, 10000);
+    struct node_status s = edge_status(t);
+    assert_true(s.voter && s.edge.cached);
+    assert_string_equal(s.code, "no_majority");
+    assert_non_null(strstr(s.reason, "1 of 3 voters are in contact"));
+    net_destroy(t);
+}
+
 static void an_edge_compares_its_clock_with_its_voters(void **state)
 {
     (void)state;
@@ -131,6 +148,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_peer_holds_no_expired_message_when_it_is_first_ready),
         cmocka_unit_test(a_voter_that_dies_is_never_taken_for_a_closed_port),
+        cmocka_unit_test(a_new_voter_gives_a_voters_reason_before_its_promotion),
         cmocka_unit_test(an_edge_compares_its_clock_with_its_voters),
         cmocka_unit_test(an_edge_names_dead_voters_and_unreadable_ones),
         cmocka_unit_test(an_edge_names_voters_whose_replication_port_is_closed),
