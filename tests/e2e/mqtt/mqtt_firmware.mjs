@@ -8,7 +8,7 @@ import { encode, mqttClient, mqttSocket, mqttUrl, startMqtt } from '../lib/mqtt.
 import { textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { scratchDir, story } from '../lib/peers.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
-import { sleep } from '../lib/wait.mjs';
+import { sleep, until } from '../lib/wait.mjs';
 
 const login = { username: 'meter', password: 'password-of-meter' };
 const users = { meter: { password: login.password, acl: { publish: ['meters/#'], subscribe: ['meters/#'] } } };
@@ -55,6 +55,15 @@ story('with mqtt.drop_refused, only the first refusal closes, and what follows a
   for (let i = 0; i < 2; i++) assert.equal(await (await meter(n1, 'new', { version: 5 })).publish('debug', 'x'), 0x87);
 });
 
+story('a device that varies its client id or its topic is closed only three times', async () => {
+  const { peers: [n1] } = await start({ drop_refused: true });
+  const kinds = [(i) => meter(n1, `random-${i}`, { clean: true }), () => meter(n1, 'dated')];
+  for (const connect of kinds) {
+    for (let i = 0; i < 3; i++) await expectClose(await connect(i), { topic: `debug/${i}`, payload: 'x' });
+    for (let i = 3; i < 6; i++) assert.equal(await (await connect(i)).publish(`debug/${i}`, 'x'), 0);
+  }
+});
+
 story('a refusal that may pass is never acknowledged', async () => {
   const { peers: [n1] } = await start({ drop_refused: true }, { state_memory: '1KiB' });
   await (await mqttClient(n1, login)).publish('meters/first', 'x'.repeat(3000), { retain: true });
@@ -66,6 +75,10 @@ story('a refusal that may pass is never acknowledged', async () => {
 story('without that key, each repeat closes', async () => {
   const { peers: [n1] } = await start();
   for (const message of Object.values(REFUSED)) for (let i = 0; i < 2; i++) await expectClose(await meter(n1, 'stuck'), message);
+  await until('the finding names a device with random ids', 20_000, async () => {
+    await expectClose(await meter(n1, `random-${Math.random()}`, { clean: true }), REFUSED.forbidden);
+    return JSON.stringify(await n1.status()).includes("client 'random-");
+  });
 });
 
 story('WebSocket takes the subprotocol of MQTT 3.1, and prefers the present one', async () => {

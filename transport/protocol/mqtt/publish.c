@@ -73,6 +73,25 @@ static void settle(struct mqtt_conn *c, uint32_t tag, struct mqtt_problem proble
     w->replies_sent = 0;
 }
 
+/* Firmware may take a new client id for each connection, or put the time into its topic, so that it never repeats
+ * a refusal exactly. Returns true once refusals have closed CLOSES_MAX connections that may be of this device. */
+static bool keeps_failing(const struct mqtt_conn *c, const struct hub_stuck *stuck)
+{
+    enum { CLOSES_MAX = 3, PERIOD_MS = 10 * 60 * 1000 };
+    const struct session *s = c->session;
+    const struct hub_ops *ops = &s->hub->ops;
+    uint64_t device = c->expiry_s != 0 ? c->publisher
+                                       : 5 * store_fixed_hash(dun_blob_text(c->who.user)) +
+                                             store_fixed_hash(dun_slice(s->ip.at, sizeof s->ip.at));
+    /* A few refusals in a month are no reason for a finding. */
+    if (stuck != NULL) device += stuck->at_ms / PERIOD_MS * CLOSES_MAX;
+    /* Each connection takes the first entry that no other has. */
+    for (uint32_t i = 1; i <= CLOSES_MAX; i++)
+        if (!ops->is_repeat(ops->ctx, device + i, c->node.hash, i == CLOSES_MAX ? stuck : NULL))
+            return false;
+    return true;
+}
+
 /* Records a permanent refusal of a publish that awaits a reply. Returns true if it is to be acknowledged and
  * dropped, and has then logged that. */
 static bool drops_repeat(struct mqtt_conn *c, struct dun_slice topic, struct mqtt_problem problem)
@@ -85,8 +104,10 @@ static bool drops_repeat(struct mqtt_conn *c, struct dun_slice topic, struct mqt
     utf8_for_log(dun_blob_text(c->client), stuck.client, sizeof stuck.client);
     utf8_for_log(dun_blob_text(c->who.user), stuck.user, sizeof stuck.user);
     utf8_for_log(topic, stuck.topic, sizeof stuck.topic);
-    bool is_repeat = h->ops.is_repeat(h->ops.ctx, 5 * who + store_fixed_hash(topic), c->node.hash,
-                                      drops ? NULL : &stuck);
+    const struct hub_stuck *report = drops ? NULL : &stuck;
+    bool is_repeat =
+        h->ops.is_repeat(h->ops.ctx, 5 * who + store_fixed_hash(topic), c->node.hash, report) ||
+        keeps_failing(c, report);
     if (!is_repeat || !drops) return false;
     counter_add(&h->counters, COUNTER_MQTT_DROPPED, 1);
     mqtt_log(c, "mqtt_dropped", topic, problem);
