@@ -2,6 +2,7 @@
 #include "transport/protocol/mqtt/conn.h"
 
 #include "transport/codec/utf8.h"
+#include "transport/protocol/mqtt/rules.h"
 
 enum {
     CLOSE_WAIT_S = 2,
@@ -122,12 +123,21 @@ static enum session_reason reason_of_close(enum mqtt_reason reason)
                                                              : SESSION_END_REFUSED;
 }
 
+static bool is_ended_by_peer(const struct hub *h, enum session_reason reason)
+{
+    if (reason == SESSION_END_CONNECTION_LOST)
+        return rules_cut_gets_grace(h->mode.stopping || h->mode.draining || !h->mode.serving);
+    return reason == SESSION_END_PEER_STOPPED || reason == SESSION_END_PEER_UNAVAILABLE ||
+           reason == SESSION_END_LOGIN_EXPIRED;
+}
+
 static void write_leave(const struct mqtt_conn *c, enum session_reason reason, struct dun_buf *out)
 {
     const struct hub *h = c->session->hub;
-    bool may_return = reason == SESSION_END_PEER_STOPPED ||
-                      reason == SESSION_END_PEER_UNAVAILABLE || reason == SESSION_END_LOGIN_EXPIRED;
-    uint32_t grace_s = may_return ? h->options->mqtt.will_grace_s : 0;
+    uint32_t grace_s = h->options->mqtt.will_grace_s;
+    uint64_t stall_ms = rules_stall_dates_end(mqtt_worker_check_stall(mqtt_worker_of(h)));
+    bool may_return = is_ended_by_peer(h, reason);
+    bool may_be_late = grace_s != 0 && (may_return || stall_ms != 0);
     const struct session_entry e = {.type = mqtt_worker_of(h)->has_windows ? SESSION_LEAVE
                                                                            : SESSION_DETACH,
                                     .conn = c->node.hash,
@@ -136,8 +146,8 @@ static void write_leave(const struct mqtt_conn *c, enum session_reason reason, s
                                     .expiry_s = c->expiry_s,
                                     .sent_to = c->sent_to,
                                     .reason = reason,
-                                    .delay_s = grace_s,
-                                    .ago_ms = grace_s != 0 ? LEAVE_LATE_MS : 0};
+                                    .delay_s = may_return ? grace_s : 0,
+                                    .ago_ms = may_be_late ? stall_ms + LEAVE_LATE_MS : 0};
     session_entry_write(out, &e);
 }
 

@@ -162,6 +162,7 @@ static void timer(struct session *s)
     /* A position that stood still would meet the marks of dropped channels, and look like a loss. */
     (void)sub_advance_idle(s);
     if (!w->has_windows) learn_level(w);
+    (void)mqtt_worker_check_stall(w);
     mqtt_lockout_tick(w);
     mqtt_positions_save(w);
     mqtt_worker_flush(w, true);
@@ -202,6 +203,7 @@ void mqtt_worker_ensure(struct hub *h)
     if (mqtt_worker_of(h) != NULL) return;
     struct mqtt_worker *w = dun_calloc(1, sizeof *w);
     w->id = draw_id();
+    w->awake_ms = h->now_ms;
     w->root_len = (uint8_t)snprintf(w->root, sizeof w->root, "%s:", h->options->mqtt.namespace);
     w->session = session_create_resident(h, &protocol, w);
     w->session->encoding = &mqtt_payload_encoding;

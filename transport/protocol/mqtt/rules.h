@@ -33,6 +33,8 @@ enum mqtt_mutation {
     MUTATION_UNEQUAL_MEMBER_STAYS,
     MUTATION_DISABLED_LOGS_IN,
     MUTATION_CERTIFICATE_OPTIONAL,
+    MUTATION_CUT_HAS_NO_GRACE,
+    MUTATION_STALL_HIDES_END,
     MQTT_MUTATION_END
 };
 
@@ -196,6 +198,18 @@ static inline bool rules_login_refuses_disabled(bool is_disabled)
 static inline bool rules_login_needs_certificate(bool is_required)
 {
     return is_required && !DUN_MUTATE(MUTATION_CERTIFICATE_OPTIONAL);
+}
+
+/* A balancer cuts the connections of a peer that takes no clients, often before the peer ends them itself. */
+static inline bool rules_cut_gets_grace(bool takes_no_clients)
+{
+    return takes_no_clients && !DUN_MUTATE(MUTATION_CUT_HAS_NO_GRACE);
+}
+
+/* A connection may have ended at any time in a stall, and its device may be back under another client id. */
+static inline uint64_t rules_stall_dates_end(uint64_t stall_ms)
+{
+    return DUN_MUTATE(MUTATION_STALL_HIDES_END) ? 0 : stall_ms;
 }
 
 #endif

@@ -4,6 +4,22 @@
 /* A DETACH may publish a will, so this also bounds the work of one operation. */
 enum { BATCH_COMMANDS_MAX = 128, BATCH_BYTES = 64 << 10 };
 
+/* After a stall, a worker needs a moment to read all the sockets that were closed in it. */
+enum { STALL_MS = 1200, CATCH_UP_MS = 2000 };
+
+uint64_t mqtt_worker_check_stall(struct mqtt_worker *w)
+{
+    uint64_t now_ms = w->session->hub->now_ms;
+    bool catches_up = w->woke_ms != 0 && now_ms - w->woke_ms < CATCH_UP_MS;
+    if (now_ms - w->awake_ms > STALL_MS) {
+        if (!catches_up) w->stalled_ms = w->awake_ms;
+        w->woke_ms = now_ms;
+        catches_up = true;
+    }
+    w->awake_ms = now_ms;
+    return catches_up ? now_ms - w->stalled_ms : 0;
+}
+
 dun_err mqtt_submit_commands(struct session *s, uint32_t tag, struct dun_slice commands)
 {
     char name[DUN_CHANNEL_MAX];

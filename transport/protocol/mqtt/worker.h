@@ -32,6 +32,8 @@ struct mqtt_worker {
         bool in_flight;
     } batches[MQTT_BATCHES_MAX];
     struct dun_rate log_rate;
+    uint64_t awake_ms;            /* when it last looked for a stall */
+    uint64_t stalled_ms, woke_ms; /* the last stall lay between these; 0: there was none */
     uint8_t root_len;
     char root[DUN_NAME_MAX + 2];
 };
@@ -60,6 +62,9 @@ void mqtt_worker_queue_all(struct mqtt_worker *w, struct dun_buf *commands);
 void mqtt_worker_flush(struct mqtt_worker *w, bool retry);
 /* Takes the result of the batch @tag. Returns its commands if they are done, and the caller frees them. */
 struct dun_buf mqtt_worker_replied(struct mqtt_worker *w, uint32_t tag, dun_err e);
+/* Returns how long ago a stall of the worker began, if that has only just ended, and else 0. Only a call each
+ * second keeps a pause from counting as one. */
+uint64_t mqtt_worker_check_stall(struct mqtt_worker *w);
 bool mqtt_worker_is_idle(const struct session *s);
 
 #endif

@@ -699,6 +699,47 @@ static void a_required_certificate_is_missed(void **state)
     (void)connect_lamp(CONNECT, "20 (00 05)");
 }
 
+/* Its retained will for the topic "a" is "0". */
+static void connect_with_will(void)
+{
+    f->options.mqtt.will_grace_s = 60;
+    (void)connect_lamp("10 ('MQTT' 04 2e 0000 'old' 'a' '0')", "20 (00 00)");
+    fx_time(f, 2000);
+}
+
+static void cut_last_client(void)
+{
+    fx_client_destroy(clients[--client_count]);
+    run(true);
+}
+
+static void a_cut_during_a_drain_has_a_grace(void **state)
+{
+    (void)state;
+    struct fx_client *watcher = subscribed_lamp();
+    connect_with_will();
+    cut_last_client();
+    expect(watcher, "32 ('a' 0000 30)");
+    connect_with_will();
+    f->hub.mode.draining = true;
+    cut_last_client();
+    assert_int_equal(watcher->got.len, 0);
+}
+
+static void a_cut_during_a_stall_spares_a_newer_value(void **state)
+{
+    (void)state;
+    struct fx_client *back = connect_lamp(CONNECT, "20 (00 00)");
+    connect_with_will();
+    retain(back, "33 ('a' 0001 31)");
+    turn(8000, true);
+    cut_last_client();
+    say(back, "82 (0001 'a' 00)");
+    run(true);
+    expect(back, "90 (0001 00)");
+    assert_true(dun_slice_eq(dun_buf_view(&back->got), bytes_of("31 ('a' 31)")));
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -764,6 +805,8 @@ static const struct CMUnitTest stories[] = {
                                     tear_down),
     cmocka_unit_test_setup_teardown(a_disabled_user_is_refused, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_required_certificate_is_missed, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_cut_during_a_drain_has_a_grace, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_cut_during_a_stall_spares_a_newer_value, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_distant_client_gets_a_large_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_stall_is_forgotten_after_a_small_batch, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
