@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     q.filter = fuzz_copy(dun_slice_take(&rest, '\n'));
     while (rest.len != 0) {
         struct dun_slice line = dun_slice_take(&rest, '\n');
-        (void)mqtt_acl_read_line(acl, line, &user);
+        if (mqtt_acl_read_line(acl, line, &user) == NULL) (void)mqtt_acl_doubt_line(line);
         DUN_ASSERT(fuzz_within(user, dun_slice(data, size)));
         compare_with_store(line, &q);
     }

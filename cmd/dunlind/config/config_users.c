@@ -276,10 +276,15 @@ bool config_users_read_acl(struct config *c, const char *text)
     struct config_source at = {.from = dun_slice_str(c->mqtt.acl_file)};
     struct dun_slice rest = dun_slice_str(text), user = dun_slice("", 0);
     struct mqtt_acl *acl = c->mqtt.users.acl_file = mqtt_acl_create();
+    uint32_t doubts_left = 5; /* A generated file has a whole fleet of them. */
     while (rest.len != 0 && !config_is_full(c)) {
-        const char *mistake = mqtt_acl_read_line(acl, dun_slice_take(&rest, '\n'), &user);
+        struct dun_slice line = dun_slice_take(&rest, '\n');
+        const char *mistake = mqtt_acl_read_line(acl, line, &user);
+        const char *doubt = mistake == NULL && doubts_left != 0 ? mqtt_acl_doubt_line(line) : NULL;
         at.line++;
         if (mistake != NULL) config_fault(c, &at, "mqtt.acl_file: %s", mistake);
+        if (doubt != NULL) config_warn(c, &at, "mqtt.acl_file: %s", doubt);
+        doubts_left -= doubt != NULL;
     }
     return !mqtt_acl_is_empty(acl);
 }

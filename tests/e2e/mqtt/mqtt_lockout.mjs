@@ -214,6 +214,23 @@ story('a reload closes the connections of a disabled user, and drops their wills
   await assertOnlyWill(watcher, bystander, 'office');
 });
 
+story("only with Mosquitto's ACL file, a reload closes a user that is removed or has a new password", async () => {
+  for (const more of [{}, { acl_file: put(['pattern read nothing\n']) }]) {
+    const names = ['removed', 'changed', 'disabled'];
+    const mqtt = { ...more, users: Object.fromEntries(names.map((name) => [name, { password: name }])) };
+    const { peer, reload } = await startWith(mqtt);
+    const [removed, changed, disabled] = await Promise.all(names.map((name) => mqttClient(peer, { username: name, password: name })));
+    const bystander = await mqttClient(peer, office);
+    delete mqtt.users.removed;
+    mqtt.users.changed.password = 'another';
+    mqtt.users.disabled.disabled = true;
+    reload();
+    await assertLockedOut(disabled);
+    for (const client of [removed, changed]) await (more.acl_file ? assertLockedOut(client) : client.ping());
+    await bystander.ping();
+  }
+});
+
 story('the first of two common names is the user, with one warning', async () => {
   const ca = makeAuthority('fleet');
   const { peer } = await startWith({ client_ca: ca.cert, users: { first: { acl: { publish: ['first'] } } } });

@@ -138,6 +138,14 @@ story('a reload withdraws a right from connected and absent clients, and a bad f
   assert.deepEqual(texts.filter((text) => text.startsWith('home/')), [topics[2], topics[1], topics[2]]);
 });
 
+story('a reload that makes the members of a share unequal closes them before any message', async () => {
+  const site = await startWithFile('acl_file', 'pattern read jobs/#\n', { peers: 1, mqtt: { users: { worker: users.worker } } });
+  const member = await as(site.cluster.peers[0], 'worker');
+  assert.deepEqual(await member.subscribe('$share/g/jobs/#', { qos: 1 }), [1]);
+  site.write('pattern read jobs/#\npattern deny jobs/%c\n');
+  assert.deepEqual((await member.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
+});
+
 story('without the keys, a denial hides its topics and a wide filter is refused', async () => {
   const ann = { password: 'p', acl: { subscribe: ['a/#'], publish: ['a/#'], deny: ['a/safe/#', 'a/{client}/key'] } };
   const [peer] = (await startMqtt({ peers: 1, config: { mqtt: { users: { admin: ADMIN, ann } } } })).peers;

@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/acl_file.c: see the header. */
 #include "transport/protocol/mqtt/acl_file.h"
 
+#include "transport/hub/client.h"
 #include "transport/protocol/mqtt/user_name.h"
 
 static bool is_blank(uint8_t byte)
@@ -59,4 +60,26 @@ const char *mqtt_acl_read_line(struct mqtt_acl *acl, struct dun_slice line, stru
         return "write read, write, readwrite or deny before the topic; a topic with spaces needs "
                "one of them";
     return mqtt_acl_add(acl, &rule);
+}
+
+static bool contains(struct dun_slice text, const char *part)
+{
+    return text.len != 0 && memmem(text.data, text.len, part, strlen(part)) != NULL;
+}
+
+const char *mqtt_acl_doubt_line(struct dun_slice line)
+{
+    struct dun_slice rest = without_blanks(line), keyword = take_word(&rest);
+    if (dun_slice_starts(keyword, "#")) return NULL;
+    if (contains(line, "\xc2\xa0")) return "a no-break space ends no word; write a plain space";
+    if (dun_slice_is(keyword, "user"))
+        return contains(rest, " #")
+                   ? "this comment is a part of the user's name; give it a line of its own"
+                   : NULL;
+    if (access_of(rest) != 0) return "this word is taken for the topic; write a topic after it";
+    if (contains(rest, HUB_USER_MARK) || contains(rest, HUB_DEVICE_MARK))
+        return "{user} and {client} are plain text here; write %u and %c, in a pattern";
+    if (dun_slice_is(keyword, "topic") && (contains(rest, "%u") || contains(rest, "%c")))
+        return "%u and %c are plain text after topic; begin the line with pattern";
+    return NULL;
 }

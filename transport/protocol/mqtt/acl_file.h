@@ -10,5 +10,7 @@
 /* Adds the rule of @line, if it has one. *@user is empty at the start of the file, and borrows from its lines.
  * Returns NULL, or else a static text that says what is wrong and what to do. */
 const char *mqtt_acl_read_line(struct mqtt_acl *acl, struct dun_slice line, struct dun_slice *user);
+/* Returns NULL, or a static text if the valid @line is unlikely to do what its author wants. */
+const char *mqtt_acl_doubt_line(struct dun_slice line);
 
 #endif

@@ -259,7 +259,11 @@ static bool names_client(struct dun_slice rules, const struct mqtt_acl_question 
 bool mqtt_acl_depends_on_client(const struct mqtt_acl *acl, const struct mqtt_acl_question *q)
 {
     if (mqtt_acl_is_empty(acl)) return false;
+    struct mqtt_acl_question reading = *q;
+    reading.access = MQTT_READ;
+    if (names_client(rules_of(acl, q->user), q)) return true;
+    /* The patterns do not count where the user's own rules decide. */
+    if (decide_by(rules_of(acl, q->user), &reading) != MQTT_ACL_SILENT) return false;
     if (q->access != MQTT_DENY && acl->patterns.count != 0 && has_wildcard(q->client)) return true;
-    return names_client(rules_of(acl, q->user), q) ||
-           names_client(dun_buf_view(&acl->patterns.bytes), q);
+    return names_client(dun_buf_view(&acl->patterns.bytes), q);
 }

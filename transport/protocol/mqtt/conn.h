@@ -85,6 +85,7 @@ struct mqtt_conn {
     uint32_t expiry_s;                  /* not 0: its session is persistent */
     uint32_t stored_bytes, last_sub_id; /* of the subscriptions that the store keeps */
     uint32_t saves;                     /* its uncommitted saves that say that no values are owed */
+    uint32_t password_mark;             /* see users.h; 0: it has given no listed password */
     uint16_t keep_alive_s, window_max, sub_count;
     uint16_t window_limit, acks, acks_s;      /* see count_ack() in window.c */
     uint16_t window_need, delay, least_delay; /* see measure_need() there */

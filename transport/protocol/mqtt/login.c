@@ -172,7 +172,10 @@ static bool log_in_by_password(struct mqtt_conn *c, const struct mqtt_connect *p
     enum login_result r = login_check_peer(c->session->hub);
     enum mqtt_user_verdict verdict =
         r == LOGIN_GRANTED ? check_password(c, p, &listed) : MQTT_USER_UNKNOWN;
-    if (verdict == MQTT_USER_GRANTED) q.known = &listed;
+    if (verdict == MQTT_USER_GRANTED) {
+        q.known = &listed;
+        c->password_mark = mqtt_users_password_mark(c->session->hub->options->mqtt.users, p->user);
+    }
     if (verdict == MQTT_USER_WRONG_PASSWORD) {
         refuse_quietly(c, p, "the password of this user is wrong");
         return false;

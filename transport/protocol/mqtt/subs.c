@@ -46,7 +46,7 @@ static struct mqtt_problem problem_of_access(dun_err e)
         return (struct mqtt_problem){MQTT_BAD_FILTER, "the namespace has allow_wildcards: false"};
     return (struct mqtt_problem){
         MQTT_NOT_AUTHORIZED,
-        "neither the user's acl nor the namespace's options allow it to subscribe to this filter"};
+        "the user's acl denies this filter, or neither it nor the namespace's options allow it"};
 }
 
 /* Errors: those of access_decide(), and DUN_E_CONFLICT if the client may not be a member of this share. */
@@ -291,6 +291,15 @@ void mqtt_subs_retry(struct mqtt_conn *c)
     if (c->work == NULL || dun_list_empty(&c->work->failed)) return;
     dun_list_splice(&c->work->unplaced, &c->work->failed);
     session_wake(c->session);
+}
+
+void mqtt_subs_check_shares(struct mqtt_conn *c)
+{
+    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
+        if (!mqtt_sub_is_shared(ms)) break;
+        if (ms->cursor != NULL && !mqtt_permit_shares(c, sub_channel(ms->cursor)))
+            drop_cursor(c, ms);
+    }
 }
 
 void mqtt_subs_place(struct mqtt_conn *c)

@@ -40,6 +40,8 @@ void mqtt_request_refuse(struct mqtt_conn *c, struct mqtt_request *r, uint32_t i
 
 void mqtt_subs_place(struct mqtt_conn *c); /* only input() may call it */
 void mqtt_subs_retry(struct mqtt_conn *c); /* for the timer */
+/* After a reload: @c joins each share again that it may no longer be a member of, which closes it. */
+void mqtt_subs_check_shares(struct mqtt_conn *c);
 void mqtt_subs_deinit(struct mqtt_conn *c);
 
 /* These take the notices SUBSCRIBE, WINDOW and RESUMED. If the client has lost the right to one of its subscriptions,

@@ -131,6 +131,13 @@ bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice nam
     return u != NULL && u->is_disabled;
 }
 
+uint32_t mqtt_users_password_mark(const struct mqtt_users *users, struct dun_slice name)
+{
+    const struct user *u = find_user(users, name);
+    if (u == NULL || !u->has_password) return 0;
+    return (uint32_t)mqtt_users_hash(dun_slice(u->password.digest, sizeof u->password.digest)) | 1;
+}
+
 enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,
                                         struct dun_slice password, struct dun_slice *acl)
 {

@@ -31,6 +31,8 @@ size_t mqtt_users_count(const struct mqtt_users *users);
 bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
 /* A disabled user may not log in by any means. mqtt_users_check() does not look at this. */
 bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice name);
+/* Returns a number that changes with the user's password hash, or 0 if there is none. */
+uint32_t mqtt_users_password_mark(const struct mqtt_users *users, struct dun_slice name);
 
 enum mqtt_user_verdict { MQTT_USER_UNKNOWN, MQTT_USER_WRONG_PASSWORD, MQTT_USER_GRANTED };
 

@@ -107,6 +107,24 @@ static void a_bad_line_has_a_remedy(void **state)
     }
 }
 
+static void a_line_that_misses_its_aim_is_doubted(void **state)
+{
+    static const char *const doubted[][2] = {{"topic deny s/%u/key", "with pattern"},
+                                             {"topic deny \r", "taken for the topic"},
+                                             {"user a # staff", "a line of its own"},
+                                             {"topic deny\xc2\xa0s", "no-break"},
+                                             {"pattern read a/{client}", "write %u and %c"}};
+    static const char *const plain[] = {"",          "# topic %u",      "user a#b",
+                                        "user deny", "topic deny read", "pattern %c/#"};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(doubted); i++) {
+        const char *doubt = mqtt_acl_doubt_line(dun_slice_str(doubted[i][0]));
+        if (doubt == NULL || strstr(doubt, doubted[i][1]) == NULL) fail_msg("%s", doubted[i][0]);
+    }
+    for (size_t i = 0; i < DUN_COUNT(plain); i++)
+        assert_null(mqtt_acl_doubt_line(dun_slice_str(plain[i])));
+}
+
 static void a_rule_with_the_client_id_matters_only_where_it_overlaps(void **state)
 {
     static const struct {
@@ -121,6 +139,9 @@ static void a_rule_with_the_client_id_matters_only_where_it_overlaps(void **stat
              {"pattern write a/%c", "c", "#", MQTT_READ, false},
              {"pattern read a/%u", "c", "#", MQTT_READ, false},
              {"pattern read a/%u", "c+", "#", MQTT_READ, true},
+             {"user u\ntopic read a/#\npattern deny a/%c/x", "c", "a/#", MQTT_DENY, false},
+             {"user u\ntopic read a/+\npattern deny a/%c/x", "c", "a/#", MQTT_DENY, true},
+             {"user u\ntopic write a/#\npattern deny a/%c/x", "c", "a/#", MQTT_DENY, true},
              {"pattern deny a/%c/x", "c/d", "a/+/+/x", MQTT_DENY, true}};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
@@ -176,6 +197,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_decide_as_in_mosquitto),
         cmocka_unit_test(a_bad_line_has_a_remedy),
+        cmocka_unit_test(a_line_that_misses_its_aim_is_doubted),
         cmocka_unit_test(a_rule_with_the_client_id_matters_only_where_it_overlaps),
         cmocka_unit_test(a_fleet_has_its_own_rules_and_each_list_is_bounded),
         cmocka_unit_test(tables_differ_by_any_rule),
