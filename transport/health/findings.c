@@ -104,8 +104,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "give all voters a store.dir and the same store.sync, and restart them one at a time"},
     [FINDING_NAMESPACES_DIFFER] = {"namespaces_differ", LEVEL_WARNING, "namespaces",
                                    "Peers differ in namespaces",
-                                   "give all peers the same namespaces, then reload or restart "
-                                   "them; dunlind --print-config shows them"},
+                                   "give all peers the same namespaces and mqtt.events_topic, then "
+                                   "reload or restart them; dunlind --print-config shows them"},
     [FINDING_KEY_ROTATION] = {"key_rotation", LEVEL_WARNING, "cluster_key",
                               "A key rotation is half done",
                               "finish each step on all peers before the next: add the new key, put "

@@ -112,7 +112,7 @@
 - code: storage_differs
   meaning: The voters have different values of `store.sync`, or only some of them have a data directory.
 - code: namespaces_differ
-  meaning: The peers do not all have the same `namespaces` in their configuration.
+  meaning: The peers do not all have the same `namespaces` and `mqtt.events_topic` in their configuration.
 - code: key_rotation
   meaning: >-
     A peer holds more than one cluster key, so a [key rotation](../run/configuration.md#rotating-the-cluster-key) is

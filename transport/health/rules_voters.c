@@ -234,7 +234,8 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
         facts_note(all, FINDING_NOT_UPGRADED, NULL,
                    "the cluster still uses the formats of an earlier release%s",
                    f->count != 0 && f->peers->report.owed.json.len != 0
-                       ? ", so restarts can lose messages that wait for MQTT sessions"
+                       ? ", so restarts can lose messages that wait for MQTT sessions, "
+                         "and mqtt.will_grace and mqtt.events_topic do nothing"
                        : "");
     const struct peer_facts *p = f->peers;
     while (p < f->peers + f->count && !p->report.mqtt.needs_upgrade)

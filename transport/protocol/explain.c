@@ -98,7 +98,8 @@ const char *explain_publish_error(dun_err e)
         return "the channel's namespace, the part of its name before ':', is not configured, or "
                "its Kafka topic does not exist";
     if (e == DUN_E_DENIED)
-        return "the channel's namespace has kafka_direction: in, or the brokers deny the write";
+        return "the channel is mqtt.events_topic, or the channel's namespace has kafka_direction: "
+               "in, or the brokers deny the write";
     if (e == DUN_E_FULL)
         return "the cluster holds as many channels or idempotency keys as it can; use fewer, or "
                "wait until some expire";

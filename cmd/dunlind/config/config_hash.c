@@ -63,5 +63,8 @@ uint64_t config_namespaces_hash(const struct config *c)
             sum += hash_option(ns, k, config_option_at(c, place, k));
         }
     }
+    /* A peer that lacks this key lets clients publish there, so a difference must be reported. */
+    if (c->mqtt.events_topic != NULL)
+        sum += hash_line("", "events_topic", "", c->mqtt.events_topic);
     return sum == 0 ? 1 : sum;
 }

@@ -92,6 +92,9 @@ static void check_events_topic(struct config *c)
         config_fault(c, config_source_of(c, "mqtt.events_topic"),
                      "mqtt.events_topic: this is no topic; write one without + and #, such as "
                      "$SYS/connections, which has at most 255 bytes with its namespace");
+    else if (dun_slice_is(dun_slice_take(&topic, ':'), c->mqtt.namespace) && topic.len != 0)
+        config_fault(c, config_source_of(c, "mqtt.events_topic"),
+                     "mqtt.events_topic: this is a channel's name; leave out the namespace");
 }
 
 void config_finish_mqtt(struct config *c)

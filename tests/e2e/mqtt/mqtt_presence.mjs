@@ -59,6 +59,10 @@ story('events name each end of a connection, and nobody else publishes to their 
 
   assert.equal((await (await mqttSocket(n1)).connect({ will: { topic: EVENTS, payload: '{}' } })).code, 0x87);
   assert.equal((await api(n1, 'publish', { channel: channelOf(EVENTS), data: {} })).json().error.code, 103);
+
+  e1.extra = ['--set', 'mqtt.events_topic=other'];
+  await e1.start().ready();
+  await until('the difference is reported', 30_000, async () => (await n1.status()).namespaces_differ);
 });
 
 story('after a kill, a device that is back under a new client id stays online', async () => {

@@ -151,6 +151,7 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
         {USERS("a: {password: x, acl: {subscribe: [$share/g/a]}}"), "leave out $share"},
         {USERS("a: {password: x, acl: {publish: ['a/%c/#']}}"), "write {client}"},
         {USERS("a: {password: x, acl: {publish: ['%u']}}"), "{user} for its %u"},
+        {MQTT("events_topic: '@m:events'"), "leave out the namespace"},
     };
     (void)state;
     write_file("plain", "# users\na:hunter2\n");
@@ -171,6 +172,7 @@ static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
         {MQTT("users_file: users"), "mqtt.users_file: users has no user"},
         {MQTT("users: {a: {password: x}}, password_file: plain"), "plain has no user"},
         {MQTT("acl_file: plain"), "mqtt.acl_file: plain has no rule"},
+        {MQTT("acl_file: cut"), "cut:1: mqtt.acl_file: this word is taken for the topic"},
         {USERS("a: {password: '" HASH "'}, b: {password: '" HASH "'}"), "looks like a hash"},
         {USERS("a: {password_file: hashes}"), "mqtt.users.a: this password looks like a hash"},
         {TREE("allow_publish_for_client: true") "mqtt: {namespace: '@m', acl_file: word}",
@@ -180,6 +182,7 @@ static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
     write_file("plain", "\xef\xbb\xbf# nobody\r\n");
     write_file("hashes", "a:" HASH "\n");
     write_file("word", "topic a\n");
+    write_file("cut", "topic deny");
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         assert_string_equal(configure(&c, t[i][0], no_variables), "");
         dun_buf_byte(&c.warnings, 0);
@@ -310,7 +313,7 @@ static int enter_folder(void **state)
 
 static int remove_folder(void **state)
 {
-    static const char *const files[] = {"dunlin.yaml", "plain", "word", "hashes", "users"};
+    static const char *const files[] = {"dunlin.yaml", "plain", "word", "hashes", "users", "cut"};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(files); i++)
         (void)unlink(files[i]);
