@@ -114,6 +114,10 @@ static void explain_refusal(struct server_api *a)
     if (r->status == 403)
         server_api_explain(a, "%s refuses (HTTP 403); does api.client_ca ask for a certificate?",
                            r->url);
+    else if (r->status == 400 && a->error.len == 0 && strncmp(r->url, "http:", 5) == 0)
+        server_api_explain(
+            a, "%s answers HTTP 400; is it a peer's client port? If that has TLS, write https://",
+            r->url);
     else if (a->error.len == 0)
         server_api_explain(
             a,

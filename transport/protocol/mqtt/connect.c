@@ -86,10 +86,11 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     }
     if (e != DUN_OK) {
         if (e == DUN_E_DENIED)
-            mqtt_conn_refuse(c, will->topic,
-                             (struct mqtt_problem){MQTT_NOT_AUTHORIZED,
-                                                   "neither the user's acl nor the namespace's "
-                                                   "options allow the topic of its will"});
+            mqtt_conn_refuse(
+                c, will->topic,
+                (struct mqtt_problem){MQTT_NOT_AUTHORIZED,
+                                      "the user's acl denies the topic of its will, or neither it "
+                                      "nor the namespace's options allow it"});
         else if (mqtt_is_refusal(e, &problem))
             mqtt_conn_refuse(c, will->topic, problem);
         else

@@ -94,7 +94,8 @@ bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem)
     } refusals[] = {
         {DUN_E_DENIED,
          {MQTT_NOT_AUTHORIZED,
-          "neither the user's acl nor the namespace's options allow it to publish to this topic"}},
+          "the user's acl or mqtt.acl_file denies this topic, or neither they nor the namespace's "
+          "options allow it to publish there"}},
         {DUN_E_NAME, {MQTT_BAD_TOPIC, "this is no valid topic"}},
         {DUN_E_TOO_BIG, {MQTT_QUOTA_EXCEEDED, "the payload is over store.max_message_size"}},
         {DUN_E_FULL,
