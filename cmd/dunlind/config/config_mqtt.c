@@ -17,12 +17,21 @@ const char *config_mqtt_listen(const struct config *c)
     return listens ? c->mqtt.listen : NULL;
 }
 
+/* A generated file may spell out these defaults, which ask for nothing. */
+static bool is_switched_off(const struct config *c, const struct key *k)
+{
+    const void *value = (const char *)c + k->offset;
+    if (k->kind == BOOL) return !*(const bool *)value;
+    return k->kind == DURATION && *(const uint64_t *)value == 0;
+}
+
 static void refuse_idle_keys(struct config *c)
 {
     for (uint32_t i = 0; i < config_keys.count; i++) {
         const struct key *k = &config_keys.at[i];
         const struct config_source *at = &c->sources[i];
-        if ((k->flags & KEY_MQTT) == 0 || at->from.len == 0 || dun_slice_is(at->from, "--dev"))
+        if ((k->flags & KEY_MQTT) == 0 || at->from.len == 0 || dun_slice_is(at->from, "--dev") ||
+            is_switched_off(c, k))
             continue;
         config_fault(c, at,
                      "%s: MQTT is off; set mqtt.namespace to a tree such as \"@mqtt\", or remove "
