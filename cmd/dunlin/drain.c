@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { POLL_MS = 200, PROGRESS_MS = 1000 };
+enum { POLL_MS = 200, PROGRESS_MS = 1000, GOSSIP_MS = 2000 };
 
 struct drain_request {
     char peer[DUN_NAME_MAX + 1];
@@ -49,20 +49,24 @@ static bool is_refusal(const struct server_api *api, const char *code)
 }
 
 /* A peer learns of other drains by gossip, which is slower than a loop of commands. So this asks the
- * peer that it counts on, and waits for the gossip if that one is drained already. */
+ * peer that it counts on, and waits for the gossip if that one is drained already. It also waits if there
+ * is no such peer, because one may have become ready a moment ago. */
 static int confirm_alternative(struct server_api *api, const struct drain_request *q)
 {
     struct drain_request look = *q;
     struct drain_request other = {.dry_run = true, .force = true};
     look.dry_run = true;
-    for (uint64_t until_ms = dun_clock_mono_ms() + MOVER_SILENT_MS;;) {
+    for (uint64_t began_ms = dun_clock_mono_ms();;) {
         int status = send_request(api, &look);
+        if (is_refusal(api, "last_") && dun_clock_mono_ms() - began_ms < GOSSIP_MS &&
+            mover_sleep(POLL_MS))
+            continue;
         if (status != EXIT_FINE)
             return server_api_fail(api, status == EXIT_UNKNOWN ? EXIT_UNAVAILABLE : status);
         if (!dun_name_copy(field_string(api->result, "alternative"), other.peer)) return EXIT_FINE;
         (void)send_request(api, &other);
         if (has_state(api, "serving")) return EXIT_FINE;
-        if (dun_clock_mono_ms() >= until_ms || !mover_sleep(POLL_MS))
+        if (dun_clock_mono_ms() - began_ms >= MOVER_SILENT_MS || !mover_sleep(POLL_MS))
             return give_up(
                 api, EXIT_REFUSED, other.peer,
                 "has not confirmed that it takes clients, so nothing was drained; repeat "

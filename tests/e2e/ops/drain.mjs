@@ -2,7 +2,9 @@
 // The full form has 20,000 clients.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
 import { dunlin, pick } from '../lib/env.mjs';
 import { api, call, eventStream, request } from '../lib/http.mjs';
 import { Listeners } from '../lib/listeners.mjs';
@@ -158,6 +160,22 @@ story('a drain warns if it relies on a few clients of the voters', async (t) => 
   const drained = await tool([n1], 'drain', 'e1');
   assert.deepEqual([drained.status, drained.stderr], [0, '']);
   for (const listeners of [atEdge, stray, second]) await listeners.dialNoMore();
+});
+
+story('a drain waits for the gossip about an edge that has just come back', async (t) => {
+  const { edges: [e1, e2] } = await startCluster({ peers: 1, edges: 2, config: CONFIG });
+  await call(e2, 'drain', { peer: 'e2', force: true });
+  await until('e1 is the last edge', 10_000, async () => (await api(e1, 'drain', { peer: 'e1', dry_run: true })).json().error, SLOWLY);
+  // This relay brings e2 back only after e1 has refused once.
+  const relay = createServer(async (incoming, response) => {
+    const reply = (await api(e1, 'drain', await json(incoming))).json();
+    if (reply.error) await call(e2, 'drain', { peer: 'e2', undo: true });
+    response.end(JSON.stringify(reply));
+  }).listen(await freePort(), '127.0.0.1');
+  t.after(() => relay.close());
+  await until('the relay listens', 10_000, () => relay.listening);
+  const it = await run(dunlin, ['drain', 'e1', '--dry-run', '--server', `127.0.0.1:${relay.address().port}`]).exited;
+  assert.equal(it.status, 0, it.stderr);
 });
 
 story('a peer admits no client once it has said that it is drained', async () => {
