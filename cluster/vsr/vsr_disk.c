@@ -244,6 +244,8 @@ dun_err vsr_disk_load(struct vsr *v)
     for (uint64_t op = found.first; op <= found.head; op++) {
         struct journal_entry e = journal_entry(j, v->group, op);
         vsr_log_append(&v->log, e.time_ms, dun_blob_ref(e.op));
+        /* The clock on file may date from before this entry, when it was provisional. */
+        if (op > found.commit && op > 1) vsr_clock_taken(v, op - 1, e.time_ms);
         vsr_clock_entry(v, e.time_ms);
     }
     v->log.cut_to = UINT64_MAX;

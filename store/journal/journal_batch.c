@@ -46,9 +46,12 @@ static void write_numbers(struct journal *j, struct dun_buf *b, enum journal_rec
 
 static void write_commit(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
 {
+    enum { SET_BACK_MS = 1000 };
     struct journal_group *g = &j->groups[group];
     uint64_t messages = j->config.store->groups[group].messages;
-    if (g->base_due || g->logged_commit != g->commit) {
+    /* A first primary's clock may be withdrawn (vsr_clock.c), and must not return with these files. */
+    bool is_set_back = g->commit == 1 && g->clock_ms + SET_BACK_MS < g->logged_clock_ms;
+    if (g->base_due || g->logged_commit != g->commit || is_set_back) {
         g->logged_wall_ms = wall_ms > g->down_ms ? wall_ms - g->down_ms : 0;
     } else if ((j->stopping || messages != g->logged_messages) && g->logged_clock_ms != 0 &&
                g->clock_ms > g->logged_clock_ms) {

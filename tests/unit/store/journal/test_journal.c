@@ -198,6 +198,23 @@ static void an_idle_group_keeps_its_clock_and_gains_no_downtime(void **state)
     }
 }
 
+static void a_first_clock_that_is_set_back_does_not_return(void **state)
+{
+    (void)state;
+    struct peer p = {.config.always = true, .now_ms = 1000};
+    start(&p, JOURNAL_EMPTY);
+    publish(&p, 0, "a", "1");
+    journal_commit(p.j, 0, 1, 60 * (uint64_t)MINUTE_MS);
+    settle(&p);
+    prepare(&p, 0, "a", "2");
+    journal_commit(p.j, 0, 1, MINUTE_MS);
+    settle(&p);
+    crash(&p);
+    assert_int_equal(try_open(&p), DUN_OK);
+    assert_int_equal(journal_found(p.j, 0).clock_ms, MINUTE_MS);
+    finish(&p);
+}
+
 static void a_wall_clock_that_was_not_set_ages_nothing(void **state)
 {
     (void)state;
@@ -820,6 +837,7 @@ int main(void)
         cmocka_unit_test(complete_files_bring_back_everything_and_the_id),
         cmocka_unit_test(expired_messages_in_the_log_evict_no_valid_ones),
         cmocka_unit_test(an_idle_group_keeps_its_clock_and_gains_no_downtime),
+        cmocka_unit_test(a_first_clock_that_is_set_back_does_not_return),
         cmocka_unit_test(a_wall_clock_that_was_not_set_ages_nothing),
         cmocka_unit_test(nothing_is_reported_before_it_is_synced),
         cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),
