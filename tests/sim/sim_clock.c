@@ -67,6 +67,8 @@ void sim_clock_set_wall(struct sim *s, struct sim_peer *p)
     int64_t max = (int64_t)s->o.wall_jump_ms_max;
     /* An absolute error: many jumps do not add up to more than the swarm means. */
     p->clock.wall_skew_ms = (int64_t)dun_prng_range(&s->prng, 0, 2 * (uint64_t)max) - max;
+    if (p->clock.wall_skew_ms > p->clock.wall_skew_max_ms)
+        p->clock.wall_skew_max_ms = p->clock.wall_skew_ms;
     SIM_COVER(s, WALL_JUMPS);
     SIM_TRACE(s, "%s WALL skew=%" PRId64 " ms", p->name, p->clock.wall_skew_ms);
 }
@@ -116,6 +118,17 @@ static uint64_t less(uint64_t ms, uint64_t by_ms)
     return ms > by_ms ? ms - by_ms : 0;
 }
 
+/* Has a voter's wall clock been @ms ahead, which would confirm such a downtime if it has no files? */
+static bool voter_without_files_was_ahead(const struct sim *s, uint64_t ms)
+{
+    const struct sim_config *config = sim_config_newest(s, 0);
+    for (const struct sim_peer *p = s->peers; config != NULL && p < s->peers + s->o.voters; p++)
+        if (p->disk == NULL && roster_has(&config->roster, p->name) &&
+            p->clock.wall_skew_max_ms >= (int64_t)ms)
+            return true;
+    return false;
+}
+
 bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms, const char *what)
 {
     if (sim_clock_may_have_passed(s, since_us, ms)) return true;
@@ -127,8 +140,9 @@ bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms, cons
         agreed_ms = s->alone.downtime_ms;
     if (sim_clock_may_have_passed(s, since_us, less(ms, agreed_ms))) return true;
     if (!sim_clock_may_have_passed(s, since_us, less(ms, false_downtime_ms(s, 1)))) return false;
-    sim_fail_named(s, "clock_at_start", "%s has expired by the wall clock of a starting peer",
-                   what);
+    sim_fail_named(s,
+                   voter_without_files_was_ahead(s, ms) ? "empty_voter_confirms" : "clock_at_start",
+                   "%s has expired by the wall clock of a starting peer", what);
     return true;
 }
 

@@ -173,6 +173,11 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
     }
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);
+    if (sim_loss_barred(s) && s->o.voters % 2 != 0 && s->two_replaced) {
+        sim_fail_named(s, "replaced_voters_wake",
+                       "%s: group %u has a new era, though its voters have woken", p->name, group);
+        s->loss_excused = true;
+    }
     if (sim_loss_barred(s) && s->o.voters % 2 != 0)
         sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
     bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;

@@ -22,6 +22,8 @@ void sim_namesake_begin(struct sim *s, uint32_t index)
     if (spare == NULL || frozen->paused || !s->formed || !sim_fault_may_go_down(s, index)) return;
     if (!s->o.loss_profile && !sim_change_may_go(s, index)) return; /* its files will not count */
     SIM_COVER(s, NAMESAKES);
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        s->two_replaced |= s->peers[i].paused && s->peers[i].has_namesake;
     sim_peer_pause(s, index);
     sim_push(s, s->now_us + sim_fault_span_us(s, THAW_MS_MAX), SIM_EV_RESUME, index, 0);
     frozen->replaced = s->gave_up = true;
