@@ -220,7 +220,7 @@ provokes(['cpu_short'], async (sees) => {
   const cluster = await startCluster({ edges: 1, extra: set('workers=1') });
   const { peers: [n1], edges: [e1] } = cluster;
   const group = throttle(e1.process.pid, 0.1);
-  const load = run(dunlinBench, ['fanout', '--server', e1.url, '--messages', '1000000']);
+  const load = run(dunlinBench, ['fanout', '--server', e1.url, '--subscribers', '4000', '--messages', '1000000']);
   try {
     assert.match((await sees('cpu_short', n1)).reason, /^e1 is short of processor time: .* waits for a processor \d+ %/);
     load.child.kill();
