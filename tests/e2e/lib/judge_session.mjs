@@ -157,8 +157,9 @@ export class Session {
       id === message.id && topic === message.topic && text === message.text && retain === message.retain);
     if (at < 0) return false;
     const { rank, round, isOptional } = this.#repeats[at];
-    // A later SUBSCRIBE brings a retained message with the identifier that it had before.
-    if (!message.dup && round !== undefined && !this.#isRequired(this.#repeats[at])) return false;
+    // A later SUBSCRIBE brings a retained message with the identifier that it had before. With Retain As Published,
+    // that earlier copy may have been a live one.
+    if (!message.dup && message.retain && !this.#isRequired(this.#repeats[at])) return false;
     if (!message.dup) throw this.difference('no DUP', `got ${messageText(message)} again without DUP.`);
     Object.assign(message, { rank, round, isOptional });
     const earlier = this.#repeats.splice(0, at + 1).slice(0, -1);

@@ -16,6 +16,8 @@ import { story } from '../lib/peers.mjs';
 
 const FIRST_SEED = Number(process.env.DUN_SEED ?? 1);
 const STORIES = Number(process.env.DUN_STORIES ?? pick(10, 40, 2000, 10_000));
+// These have failed once, so each run without DUN_SEED plays them too.
+const KNOWN_SEEDS = process.env.DUN_SEED === undefined ? [593759149] : [];
 const ITSELF = process.env.DUN_JUDGE_ITSELF === '1';
 const SIDE_BY_SIDE = 16;
 const FAILURES_MAX = 50;
@@ -46,9 +48,9 @@ story(`${STORIES} stories from seed ${FIRST_SEED} go as they do at Mosquitto`, a
   const began = performance.now();
   const failures = [];
   let played = 0;
-  await forMany(STORIES, async (i) => {
+  await forMany(KNOWN_SEEDS.length + STORIES, async (i) => {
     if (failures.length >= FAILURES_MAX) return;
-    const seed = FIRST_SEED + i;
+    const seed = KNOWN_SEEDS[i] ?? FIRST_SEED + i - KNOWN_SEEDS.length;
     const difference = await differenceOf(storyOf(seed), ...brokers, MISSING_MS);
     played++;
     if (difference === undefined) return;
