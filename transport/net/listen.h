@@ -13,10 +13,10 @@
 
 enum { LOOP_LISTENERS_MAX = 8 };
 
-/* Where clients connect. */
 /* A connection ends if its output is unacknowledged for so long: three heartbeats of an event stream. */
 enum { LISTEN_UNHEARD_MS = 45000 };
 
+/* Where clients connect. */
 struct loop_listener {
     /* Each connection comes from a balancer, which first sends a PROXY header. Only trusted
      * addresses may connect. */
