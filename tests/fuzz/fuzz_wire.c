@@ -41,7 +41,9 @@ static void check_same(const struct wire_frame *a, const struct wire_frame *b)
     DUN_ASSERT(a->restored == b->restored && memcmp(&a->chosen, &b->chosen, sizeof a->chosen) == 0);
     DUN_ASSERT(a->wish == b->wish && a->from == b->from);
     DUN_ASSERT(a->lineage.era == b->lineage.era && a->lineage.op == b->lineage.op);
-    DUN_ASSERT(a->type < WIRE_ROSTER || roster_equal(&a->roster, &b->roster));
+    bool has_roster = a->type == WIRE_ROSTER || a->type == WIRE_PROPOSAL || a->type == WIRE_WISH ||
+                      a->type == WIRE_INTENT;
+    DUN_ASSERT(!has_roster || roster_equal(&a->roster, &b->roster));
     DUN_ASSERT(dun_slice_eq(a->bytes, b->bytes) && a->entry_count == b->entry_count);
     for (uint32_t i = 0; i < a->entry_count; i++) {
         DUN_ASSERT(a->entries[i].time_ms == b->entries[i].time_ms);
@@ -53,6 +55,8 @@ static void check_frame(const struct wire_frame *f, struct dun_slice packet)
 {
     struct dun_buf once = {0};
     struct wire_frame *g = dun_malloc(sizeof *g);
+    /* A comparison with a member that the reader leaves unset then fails in every run. */
+    memset(g, 0x5a, sizeof *g);
     DUN_ASSERT(fuzz_within(f->bytes, packet) && f->entry_count <= WIRE_ENTRIES_MAX);
     for (uint32_t i = 0; i < f->entry_count; i++) {
         DUN_ASSERT(fuzz_within(f->entries[i].op, packet));
