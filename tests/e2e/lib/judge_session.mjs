@@ -80,6 +80,8 @@ export class Session {
     for (const round of this.#rounds) round.hasLeftOut = false;
     if (!tolerated.unsavedAcks(end) && !this.#rounds.some((round) => round.isBroken)) this.#savedAt = this.world.now;
     for (const message of this.#unsent) message.isOptional ||= message.step < step && !message.round && tolerated.qos0OfAbsence(message, reader);
+    // A retained message that is owed again comes as the present one, whose QoS may be 0.
+    for (const owed of this.#again) owed.isOptional ||= this.world.valuesOf(owed.topic).some((value) => tolerated.qos0OfAbsence(value, reader));
     this.#seen.push({ note: `[${end}]` });
     this.#lastEnd = end;
   }
