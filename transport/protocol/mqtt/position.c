@@ -81,8 +81,11 @@ uint16_t mqtt_position_take_repeat(struct mqtt_position *p, uint64_t offset, boo
     struct session_delivery *d = find_repeat(p, offset, is_value);
     if (d == NULL) return 0;
     uint16_t id = d->packet_id;
-    p->repeats.len -= sizeof *d;
-    memmove(d, d + 1, (size_t)(repeats_of(p) + repeat_count(p) - d) * sizeof *d);
+    /* Each SUBSCRIBE may have sent the same value. A copy that stayed would count as a replaced one. */
+    for (; d != NULL; d = is_value ? find_repeat(p, offset, true) : NULL) {
+        p->repeats.len -= sizeof *d;
+        memmove(d, d + 1, (size_t)(repeats_of(p) + repeat_count(p) - d) * sizeof *d);
+    }
     if (p->repeats.len == 0) dun_buf_deinit(&p->repeats);
     note_change(p, offset);
     return id;
