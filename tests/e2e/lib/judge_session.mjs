@@ -216,7 +216,7 @@ export class Session {
     const at = this.#unsent.indexOf(copies[0]);
     Object.assign(message, { rank, round });
     this.#unsent = [...this.#overtake(this.#unsent.slice(0, at), message, reader, ''), ...this.#unsent.slice(at + 1)];
-    if (isOptional && round !== undefined) this.#standIn(message);
+    if (isOptional && message.retain) this.#standIn(message);
   }
 
   #unexpected(message) {

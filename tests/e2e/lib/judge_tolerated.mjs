@@ -21,10 +21,10 @@ export const tolerated = {
   qos0OfAbsence: (message, reader) => message.qos === 0 && reader.isFull,
 
   /** A connection that breaks inside the retained messages of a SUBSCRIBE gets all of them again when it resumes.
-   *  With a full window, a client cannot tell whether the last of them has ended the round. One that has left out a
+   *  With a full window, a client cannot tell whether the round has ended, even if it is empty. One that has left out a
    *  replaced message lasts until after the replacement. */
   brokenRound: (round, { unsent, lastRank, isFull }) =>
-    unsent.some((message) => message.round === round) || (isFull && lastRank === round.rank) || round.hasLeftOut,
+    unsent.some((message) => message.round === round) || (isFull && lastRank <= round.rank) || round.hasLeftOut,
 
   /** An unacknowledged message is not repeated if its subscription has ended, or now has QoS 0. */
   endedSubscription: (newQos) => newQos === undefined || newQos === 0,
