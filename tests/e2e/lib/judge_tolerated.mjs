@@ -35,9 +35,9 @@ export const tolerated = {
   /** A client's own will falls between two of its connections. With QoS 0, either broker may send it or not. */
   ownWill: (message, origin, who) => message.qos === 0 && Boolean(origin?.isWill) && origin.who === who,
 
-  /** If an unacknowledged retained message has been replaced, those with QoS 0 that have changed since its SUBSCRIBE come. */
+  /** If an unacknowledged retained message has been replaced, the newer ones with QoS 0 come. */
   replacedRepeat: (repeat, value, world) =>
-    repeat.round !== undefined && world.changedSince(repeat.topic, repeat.rank) && value.qos === 0 && value.rank > repeat.rank,
+    repeat.round !== undefined && world.changedSince(repeat.topic, repeat.rank) && value.qos === 0 && value.rank > world.originOf(repeat).rank,
 
   /** Among the repeats, a retained message has the place of its publish, not that of its SUBSCRIBE. */
   valueAmongRepeats: (one, other) => one.round !== undefined || other.round !== undefined,
