@@ -123,8 +123,9 @@ dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgCo
             PkgConfig::ZLIB ${HTTP_PARSER})
 dun_library(dun_centrifuge DIRS transport/codec/centrifuge LINK dun_codec)
 dun_library(dun_health DIRS transport/health LINK dun_codec)
+dun_library(dun_routes DIRS transport/routes LINK dun_codec dun_store)
 dun_library(dun_hub DIRS transport/hub transport/hub/access transport/hub/bus transport/hub/conn transport/hub/cursor
-            transport/hub/log transport/hub/publish transport/source transport/status LINK dun_codec dun_cluster)
+            transport/hub/log transport/hub/publish transport/source transport/status LINK dun_routes dun_cluster)
 dun_library(dun_presence DIRS transport/presence LINK dun_hub)
 dun_library(dun_protocol DIRS transport/protocol transport/protocol/admin transport/protocol/api
             transport/protocol/centrifuge transport/protocol/events transport/protocol/mqtt

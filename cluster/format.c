@@ -14,7 +14,7 @@ static const uint8_t first_levels[FORMATS] = {
     [FORMAT_RELAY_ASK] = FORMAT_LEVEL_0_4,     [FORMAT_BACKLOGS] = FORMAT_LEVEL_0_5,
     [FORMAT_STATE_USERS] = FORMAT_LEVEL_0_5,   [FORMAT_DISK_4] = FORMAT_LEVEL_0_5,
     [FORMAT_PRUNE] = FORMAT_LEVEL_0_5,         [FORMAT_WINDOWS] = FORMAT_LEVEL_0_5,
-    [FORMAT_CHAINS] = FORMAT_LEVEL_0_5,
+    [FORMAT_CHAINS] = FORMAT_LEVEL_0_5,        [FORMAT_ROUTES] = FORMAT_LEVEL_0_5,
 };
 
 bool format_is_allowed(enum format format, uint32_t level)

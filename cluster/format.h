@@ -37,6 +37,7 @@ enum format {
     FORMAT_PRUNE,         /* the command SESSION_PRUNE */
     FORMAT_WINDOWS,       /* the commands from SESSION_SAVE_WINDOW on */
     FORMAT_CHAINS,        /* struct store_chain */
+    FORMAT_ROUTES,        /* see store/sessions/route.h */
     FORMATS
 };
 

@@ -1,19 +1,54 @@
 /* store/envelope.h: bytes that a client protocol keeps with a message, and that other protocols do not show.
  * They follow the message's tags, after a NUL. So logs, copies, files and edges carry them unchanged, and
- * no publisher can forge them, because JSON has no NUL. They need FORMAT_SESSIONS (cluster/format.h). */
+ * no publisher can forge them, because JSON has no NUL. They need FORMAT_SESSIONS (cluster/format.h).
+ * Disks keep this format, whose numbers are little-endian:
+ *   flags, 1 byte; the publisher's hash, 8; if flagged, the expiry in seconds, 4;
+ *   if flagged, the user and the client id, each after its length, 2; the forwarded properties of MQTT */
 #ifndef DUN_STORE_ENVELOPE_H
 #define DUN_STORE_ENVELOPE_H
 
+#include "base/buf.h"
 #include "store/msg.h"
+
+enum store_envelope_flag {
+    STORE_ENVELOPE_QOS = 3,
+    STORE_ENVELOPE_RETAIN = 1 << 2,
+    STORE_ENVELOPE_EXPIRY = 1 << 3,
+    STORE_ENVELOPE_WILL = 1 << 4,
+    /* These two need FORMAT_ROUTES. */
+    STORE_ENVELOPE_SENDER = 1 << 5,
+    STORE_ENVELOPE_IMPORTED = 1 << 6
+};
+
+enum { STORE_ENVELOPE_HEAD = 9, STORE_ENVELOPE_NAME_MAX = 1024 /* a longer name is cut */ };
+
+struct store_envelope {
+    uint8_t flags;
+    uint32_t expiry_s;
+    uint64_t publisher; /* 0: it is no MQTT client */
+    struct dun_slice user, client, properties;
+};
+
+/* Appends a NUL and @e to a message's tags. */
+void store_envelope_write(struct dun_buf *tags, const struct store_envelope *e);
+/* A message without an envelope has QoS 2, so that the QoS of a subscription applies. */
+struct store_envelope store_envelope_read(struct dun_slice tags);
+
+/* Returns the lifetime of a value with this expiry. Each lifetime costs the store a list, so there are
+ * only a few. Readers go by the exact expiry. */
+static inline uint64_t store_envelope_value_ttl_ms(uint32_t expiry_s)
+{
+    uint64_t seconds = 1;
+    while (seconds < expiry_s)
+        seconds *= 2;
+    return seconds * 1000;
+}
 
 /* Returns the JSON part of @tags, which may be empty. */
 static inline struct dun_slice store_tags_text(struct dun_slice tags)
 {
     return tags.len == 0 ? tags : dun_slice_take(&tags, '\0');
 }
-
-/* An envelope begins with these flags and its QoS, and then has a hash of its publisher. */
-enum { STORE_ENVELOPE_QOS = 3, STORE_ENVELOPE_WILL = 16, STORE_ENVELOPE_HEAD = 9 };
 
 static inline struct dun_slice store_tags_envelope(struct dun_slice tags)
 {
@@ -46,16 +81,12 @@ static inline bool store_tags_share_publisher(struct dun_slice tags, struct dun_
            memcmp(a.data + 1, b.data + 1, STORE_ENVELOPE_HEAD - 1) == 0;
 }
 
-/* The time after which MQTT no longer delivers @m. transport/protocol/mqtt/message.h has the format. */
+/* The time after which MQTT no longer delivers @m. */
 static inline uint64_t store_msg_lifetime_ms(const struct store_msg *m)
 {
-    enum { HAS_EXPIRY = 8, EXPIRY_AT = 9, EXPIRY_END = 13 };
-    struct dun_slice envelope = store_msg_envelope(m);
-    uint64_t seconds = 0;
-    if (envelope.len < EXPIRY_END || (envelope.data[0] & HAS_EXPIRY) == 0) return UINT64_MAX;
-    for (size_t i = EXPIRY_END; i-- > EXPIRY_AT;)
-        seconds = seconds << 8 | envelope.data[i];
-    return (seconds != 0 ? seconds : 1) * 1000;
+    struct store_envelope e = store_envelope_read(store_msg_tags(m));
+    if ((e.flags & STORE_ENVELOPE_EXPIRY) == 0) return UINT64_MAX;
+    return (e.expiry_s != 0 ? e.expiry_s : 1) * 1000ULL;
 }
 
 #endif

@@ -43,10 +43,17 @@ struct store_fence {
     uint64_t conn;
     /* Counts the connection's publishes and commands. It is 0 only with `has_commands`. */
     uint64_t number;
-    uint64_t boot;      /* with `has_commands`: of the origin, which sets it */
-    uint16_t packet_id; /* not 0: the session keeps it until it is released */
-    bool has_commands;  /* the data is for the table of sessions, and is not published */
-    bool state_full;    /* the sessions must not grow; the origin decides */
+    union {
+        uint64_t boot; /* with `has_commands`: of the origin, which sets it */
+        uint64_t
+            next; /* otherwise, not 0: an import goes on at this offset; see sessions/route.h */
+    };
+    union {
+        uint16_t packet_id; /* not 0: the session keeps it until it is released */
+        uint16_t partition; /* with `next` */
+    };
+    bool has_commands; /* the data is for the table of sessions, and is not published */
+    bool state_full;   /* the sessions must not grow; the origin decides */
     struct store_state_limit limit;
 };
 

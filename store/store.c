@@ -14,6 +14,7 @@
 #include "store/retention/retention.h"
 #include "store/rules.h"
 #include "store/sessions/apply.h"
+#include "store/sessions/route_table.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
 #include "store/tree.h"
@@ -396,7 +397,10 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     } else {
         publish_to_log(s, g, op, body, &by, out);
     }
-    if (fence->packet_id != 0 && out->err == DUN_OK) sessions_published(g, fence);
+    if (fence->next != 0)
+        session_route_imported(g->sessions, fence, out->err);
+    else if (fence->packet_id != 0 && out->err == DUN_OK)
+        sessions_published(g, fence);
     if (key.len != 0 && (out->msg != NULL || (by.options->chain.is_set && out->err == DUN_OK)))
         store_idempotency_add(&g->keys, s->hash_key, &id, out->seq, out->epoch, g->clock_ms);
 }

@@ -49,7 +49,7 @@ const struct msg_set *backlogs_messages(const struct backlogs *all, uint32_t ns)
 
 struct backlog_view backlogs_view(const struct backlogs *all, struct dun_slice name)
 {
-    const struct backlog *b = all != NULL ? backlog_find(all, name) : NULL;
+    const struct backlog *b = all != NULL ? backlog_find(all, name, false) : NULL;
     if (b == NULL) return (struct backlog_view){&no_messages, UINT64_MAX};
     return (struct backlog_view){b->queue != NULL ? &b->queue->msgs : &no_messages,
                                  b->lost > backlog_low(b) ? b->lost : backlog_low(b)};

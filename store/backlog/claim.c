@@ -32,7 +32,7 @@ static void reach_back(struct backlogs *all, struct backlog *b, uint64_t seq, ui
     all->searched_in = g->op;
     struct store_msg *m = DUN_ITEM(dun_list_last(&g->shares[index].msgs), struct store_msg, fifo);
     for (; m != NULL && m->seq > seq && all->searched < SEARCH_MAX; all->searched++) {
-        if (m->seq <= last && store_tags_are_reliable(store_msg_tags(m)) &&
+        if (m->seq <= last && backlog_takes(b, store_tags_are_reliable(store_msg_tags(m))) &&
             pattern_contains(backlog_name(b), store_msg_origin(m)))
             backlog_add(all, b, index, m);
         m = store_share_older(&g->shares[index], m);
@@ -43,7 +43,7 @@ static void reach_back(struct backlogs *all, struct backlog *b, uint64_t seq, ui
 }
 
 static struct backlog *open_backlog(struct backlogs *all, struct dun_slice root,
-                                    struct dun_slice filter)
+                                    struct dun_slice filter, bool is_export)
 {
     uint8_t text[DUN_CHANNEL_MAX];
     if (filter.len == 0 || root.len + filter.len > sizeof text) return NULL;
@@ -51,8 +51,8 @@ static struct backlog *open_backlog(struct backlogs *all, struct dun_slice root,
     memcpy(text + root.len, filter.data, filter.len);
     struct dun_slice name = dun_slice(text, root.len + filter.len);
     if (!pattern_in_tree(name) || pattern_kind_of(name) > PATTERN_VALID) return NULL;
-    struct backlog *b = backlog_find(all, name);
-    return b != NULL ? b : backlog_create(all, name);
+    struct backlog *b = backlog_find(all, name, is_export);
+    return b != NULL ? b : backlog_create(all, name, is_export);
 }
 
 static void release_later(struct backlogs *all, const struct backlog *b)
@@ -62,9 +62,10 @@ static void release_later(struct backlogs *all, const struct backlog *b)
 }
 
 void backlog_claim_set(struct backlogs *all, struct backlog_claim *claim, struct dun_slice root,
-                       struct dun_slice filter, uint64_t seq)
+                       struct dun_slice filter, uint64_t seq, bool is_export)
 {
-    struct backlog *b = claim->backlog != NULL ? claim->backlog : open_backlog(all, root, filter);
+    struct backlog *b =
+        claim->backlog != NULL ? claim->backlog : open_backlog(all, root, filter, is_export);
     if (b == NULL) return;
     uint64_t low = backlog_low(b);
     if (claim->backlog == NULL) all->index_bytes += CLAIM_COST;
@@ -98,5 +99,18 @@ struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim, uint64_t
     uint64_t kept = msg_set_count_after(&q->msgs, claim->position.key), owed = kept;
     if (sent_to > claim->position.key)
         owed = msg_set_count_after(&q->msgs, sent_to) + unacknowledged;
-    return (struct backlog_lag){owed < kept ? owed : kept, first->msg->time_ms};
+    return (struct backlog_lag){owed < kept ? owed : kept, first->msg->time_ms,
+                                q->bytes[BACKLOG_IN_HISTORY] + 2 * q->msgs.bytes};
+}
+
+uint64_t backlog_claim_lost(const struct backlog_claim *claim)
+{
+    return claim->backlog != NULL ? claim->backlog->lost : 0;
+}
+
+struct store_msg *backlog_claim_next(const struct backlog_claim *claim, uint64_t seq)
+{
+    const struct backlog_queue *q = claim->backlog != NULL ? claim->backlog->queue : NULL;
+    const struct msg_entry *e = q != NULL ? msg_set_after(&q->msgs, seq) : NULL;
+    return e != NULL ? e->msg : NULL;
 }

@@ -17,7 +17,9 @@ static struct store_msg *find_in_history(const struct store_channel *c, uint64_t
 
 bool backlogs_take_old(struct backlogs *all, const struct store_old_msg *old, bool keeps)
 {
-    if (all == NULL || !old->in_tree || !store_tags_are_reliable(old->payload.tags)) return false;
+    if (all == NULL || !old->in_tree) return false;
+    bool is_reliable = store_tags_are_reliable(old->payload.tags);
+    if (!is_reliable && all->export_count == 0) return false;
     uint32_t count = old->seq <= tree_head(all->group) ? backlog_match(all, old->channel) : 0;
     if (count == 0) return false;
     const struct store_namespace *ns = store_ns(all->store, old->channel);
@@ -30,7 +32,9 @@ bool backlogs_take_old(struct backlogs *all, const struct store_old_msg *old, bo
             (m == NULL || store_old_msg_is(old, m));
     for (uint32_t i = 0; i < count; i++) {
         struct backlog *b = all->matches[i];
-        if (old->seq <= backlog_low(b) || backlog_has(b, old->seq)) continue;
+        if (!backlog_takes(b, is_reliable) || old->seq <= backlog_low(b) ||
+            backlog_has(b, old->seq))
+            continue;
         if (keeps && m == NULL) m = copy = store_old_msg_copy(old);
         if (keeps)
             backlog_add(all, b, index, m);
@@ -45,8 +49,10 @@ bool backlogs_take_old(struct backlogs *all, const struct store_old_msg *old, bo
 
 static void write_lack(struct dun_buf *out, const struct backlog *b)
 {
+    uint8_t name[DUN_CHANNEL_MAX + 1] = {0};
+    memcpy(name, b->name, b->len);
     mp_write_array(out, LACK_ELEMENTS);
-    mp_write_bytes(out, backlog_name(b));
+    mp_write_bytes(out, dun_slice(name, (size_t)b->len + b->is_export));
     mp_write_uint(out, b->lost);
 }
 
@@ -64,9 +70,11 @@ void backlogs_write_lacks(const struct store_walk *walk, struct dun_buf *(*next)
 /* Reads the elements of a LACK. Returns NULL if this peer has no such backlog. */
 static struct backlog *read_lack(const struct backlogs *all, struct mp_reader *in, uint64_t *seq)
 {
-    struct dun_slice name = mp_read_bytes(in, DUN_CHANNEL_MAX);
+    struct dun_slice name = mp_read_bytes(in, DUN_CHANNEL_MAX + 1);
     *seq = mp_read_uint(in);
-    return all != NULL && mp_ok(in) ? backlog_find(all, name) : NULL;
+    bool is_export = name.len != 0 && name.data[name.len - 1] == '\0';
+    name.len -= is_export;
+    return all != NULL && mp_ok(in) ? backlog_find(all, name, is_export) : NULL;
 }
 
 /* ---- streams ---- */

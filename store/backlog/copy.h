@@ -1,6 +1,7 @@
 /* store/backlog/copy.h: backlogs in streams (stream.h) and refills (retention/refill.h).
  * The donor sends each owed message once, and the receiver matches it against its own filters. A LACK record,
- * [filter, offset], says up to where a backlog of the donor may lack messages.
+ * [filter, offset], says up to where a backlog of the donor may lack messages. The filter of an export
+ * ends with a NUL there.
  * (1) The donor writes one for each backlog that lacks any, and then an empty one. They follow the messages,
  *     because it may lose one before its turn.
  * (2) After a stream without them, a backlog is complete only as far as the history is.

@@ -2,7 +2,7 @@
  * Why no trie (pattern_trie.h): a fleet has a filter for each device, and a node for each level would take
  * several times the memory of the sessions. Here a filter is one entry of a hash table. A pattern's hash grows
  * level by level, and a second table has the hashes that end at a "+". So a match follows only the branches
- * that some pattern has. */
+ * that some pattern has. The backlog of an export is under the complement of its filter's hash. */
 #include "store/backlog/internal.h"
 
 #include "base/alloc.h"
@@ -82,18 +82,20 @@ static bool has_name(const struct dun_map_node *node, const void *name)
                         *(const struct dun_slice *)name);
 }
 
-struct backlog *backlog_find(const struct backlogs *all, struct dun_slice name)
+struct backlog *backlog_find(const struct backlogs *all, struct dun_slice name, bool is_export)
 {
-    return DUN_ITEM(dun_map_find(&all->filters, hash_of(all, name), has_name, &name),
-                    struct backlog, node);
+    uint64_t hash = is_export ? ~hash_of(all, name) : hash_of(all, name);
+    return DUN_ITEM(dun_map_find(&all->filters, hash, has_name, &name), struct backlog, node);
 }
 
-struct backlog *backlog_create(struct backlogs *all, struct dun_slice name)
+struct backlog *backlog_create(struct backlogs *all, struct dun_slice name, bool is_export)
 {
     struct backlog *b = dun_calloc(1, sizeof *b + name.len);
     b->len = (uint8_t)name.len;
     memcpy(b->name, name.data, name.len);
-    dun_map_insert(&all->filters, &b->node, hash_of(all, name));
+    b->is_export = is_export;
+    all->export_count += is_export;
+    dun_map_insert(&all->filters, &b->node, is_export ? ~hash_of(all, name) : hash_of(all, name));
     count_filter(all, name, 1);
     return b;
 }
@@ -102,6 +104,7 @@ void backlog_destroy_if_unused(struct backlogs *all, struct backlog *b)
 {
     if (b->claims.count != 0 || b->queue != NULL) return;
     count_filter(all, backlog_name(b), -1);
+    all->export_count -= b->is_export;
     dun_map_remove(&all->filters, &b->node);
     dun_free(b);
 }
@@ -120,7 +123,7 @@ static bool matches(const struct dun_map_node *node, const void *channel)
                             *(const struct dun_slice *)channel);
 }
 
-static void try_filter(struct match *m, uint64_t hash)
+static void try_hash(struct match *m, uint64_t hash)
 {
     struct backlogs *all = m->all;
     struct dun_map_node *node = dun_map_find(&all->filters, hash, matches, &m->channel);
@@ -130,6 +133,12 @@ static void try_filter(struct match *m, uint64_t hash)
         all->matches = dun_realloc(all->matches, all->match_cap * sizeof(struct backlog *));
     }
     all->matches[m->count++] = DUN_CONTAINER(node, struct backlog, node);
+}
+
+static void try_filter(struct match *m, uint64_t hash)
+{
+    try_hash(m, hash);
+    if (m->all->export_count != 0) try_hash(m, ~hash);
 }
 
 static void match_patterns(struct match *m)

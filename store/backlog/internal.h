@@ -19,6 +19,7 @@ struct backlog {
     struct backlog_queue *queue;
     uint64_t lost;    /* the highest offset of an owed message that it may lack */
     uint32_t lost_in; /* backlogs.refills, when it last came to lack one */
+    bool is_export;   /* it takes QoS 0 too, so sessions have another with the same filter */
     uint8_t len;
     uint8_t name[]; /* its filter, with the tree's root */
 };
@@ -66,7 +67,7 @@ struct backlogs {
     struct store *store;
     struct store_group *group;
     struct dun_map filters, pluses; /* see filters.c */
-    uint32_t pattern_count;
+    uint32_t pattern_count, export_count;
     uint32_t plus_at[PATTERN_LEVELS_MAX], hash_at[PATTERN_LEVELS_MAX]; /* patterns, by level */
     uint64_t index_bytes;
     struct backlog **matches; /* of the last backlog_match() */
@@ -90,6 +91,11 @@ enum {
 static inline struct dun_slice backlog_name(const struct backlog *b)
 {
     return dun_slice(b->name, b->len);
+}
+
+static inline bool backlog_takes(const struct backlog *b, bool is_reliable)
+{
+    return is_reliable || b->is_export;
 }
 
 /* The lowest position of its claims. */
@@ -124,8 +130,8 @@ static inline void backlog_lacks(const struct backlogs *all, struct backlog *b, 
 
 /* ---- filters.c ---- */
 
-struct backlog *backlog_find(const struct backlogs *all, struct dun_slice name);
-struct backlog *backlog_create(struct backlogs *all, struct dun_slice name);
+struct backlog *backlog_find(const struct backlogs *all, struct dun_slice name, bool is_export);
+struct backlog *backlog_create(struct backlogs *all, struct dun_slice name, bool is_export);
 void backlog_destroy_if_unused(struct backlogs *all, struct backlog *b);
 /* Fills all->matches with the backlogs whose filters match @channel, and returns their number. */
 uint32_t backlog_match(struct backlogs *all, struct dun_slice channel);

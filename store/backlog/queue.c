@@ -160,10 +160,12 @@ static void lose(struct backlogs *all, struct backlog_queue *q, uint64_t seq,
     struct store_losses *losses = &all->store->owed_losses;
     struct msg_entry *e = msg_set_find(&all->trees[q->ns].msgs, seq);
     bool is_owed =
-        seq > backlog_low(b) && !store_is_expired(e->msg->time_ms, store_msg_lifetime_ms(e->msg),
-                                                  store_group_now(all->group));
+        seq > backlog_low(b) &&
+        (b->is_export || !store_is_expired(e->msg->time_ms, store_msg_lifetime_ms(e->msg),
+                                           store_group_now(all->group)));
     if (rules_loss_is_noted(is_owed)) backlog_lacks(all, b, seq);
-    if (is_owed && why != STORE_LOSS_CAUSES) {
+    /* Only the holder of an export knows whether Kafka has the message, and it reports the loss. */
+    if (is_owed && why != STORE_LOSS_CAUSES && !b->is_export) {
         losses->count[why] += !e->was_lost;
         e->was_lost = true;
         losses->last_cause = why;
@@ -231,9 +233,11 @@ bool backlogs_evict(struct backlogs *all, uint32_t ns, enum backlog_standing sta
 void backlogs_published(struct backlogs *all, const struct store_channel *c, struct store_msg *m)
 {
     if (all == NULL || all->filters.count == 0) return;
-    bool is_owed = store_tags_are_reliable(store_msg_tags(m));
-    for (uint32_t i = is_owed ? backlog_match_cached(all, c) : 0; i-- > 0;) {
+    bool is_reliable = store_tags_are_reliable(store_msg_tags(m));
+    for (uint32_t i = is_reliable || all->export_count != 0 ? backlog_match_cached(all, c) : 0;
+         i-- > 0;) {
         struct backlog *b = all->matches[i];
+        if (!backlog_takes(b, is_reliable)) continue;
         if (m->owner == NULL) /* this peer retains nothing of the tree */
             backlog_lacks(all, b, m->seq);
         else if (m->seq > backlog_low(b))

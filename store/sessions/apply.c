@@ -7,6 +7,7 @@
 #include "store/pattern.h"
 #include "store/sessions/events.h"
 #include "store/sessions/list.h"
+#include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/subs.h"
 #include "store/sessions/window.h"
@@ -18,6 +19,10 @@ dun_err sessions_admit(struct store_group *g, const struct store_publish_options
     const struct store_fence *fence = &o->fence;
     if (fence->number == 0) return DUN_OK;
     struct session_record *r = session_of_conn(g->sessions, fence->conn);
+    if (r == NULL && session_route_admits(g, fence)) {
+        *user = dun_slice_str(ROUTE_USER);
+        return DUN_OK;
+    }
     if (r == NULL || r->owner == NULL) return rules_fence_refuses(true) ? DUN_E_CONFLICT : DUN_OK;
     if (rules_number_refuses(fence->number != r->number + 1)) return DUN_E_CONFLICT;
     r->number = fence->number;
@@ -310,6 +315,9 @@ static dun_err apply_entry(struct session_run *run, const struct session_entry *
     case SESSION_RETIRE: retire(run, e->worker); return DUN_OK;
     case SESSION_REMOVE: return remove_session(run, e);
     case SESSION_PRUNE: session_prune(run, e); return DUN_OK;
+    case SESSION_ROUTE_CLAIM:
+    case SESSION_ROUTE_SAVE:
+    case SESSION_ROUTE_DROP: return session_route_apply(run, e);
     case SESSION_DUE:
         if (r != NULL && r->owner == NULL) (void)follow_clock(run, r);
         return DUN_OK;

@@ -2,6 +2,7 @@
 #include "store/sessions/clean.h"
 
 #include "store/group.h"
+#include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
@@ -83,18 +84,21 @@ bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions
     struct session_table *t = s->groups[group].sessions;
     if (t == NULL) return false;
     struct dun_buf commands = {0};
+    const struct session_route *unused = session_route_find_unused(
+        t, judge->now_ms, judge->has_all_voters && judge->now_ms - t->judged_ms <= BREAK_MS);
     const struct session_owner *gone = find_gone(t, judge);
     const struct session_record *named = gone != NULL
                                              ? end_connections(gone, judge, &commands)
                                              : name_due(&t->states, judge->clock_ms, &commands);
-    if (named == NULL) return false;
+    if (named == NULL && unused == NULL) return false;
+    struct dun_slice root =
+        named != NULL ? session_key_of(named).root : session_route_drop(unused, &commands);
 
     char name[DUN_CHANNEL_MAX];
-    struct store_op publish = {
-        .type = STORE_OP_PUBLISH,
-        .publish = {.channel = session_channel(session_key_of(named).root, 0, name),
-                    .data = dun_buf_view(&commands),
-                    .options.fence.has_commands = true}};
+    struct store_op publish = {.type = STORE_OP_PUBLISH,
+                               .publish = {.channel = session_channel(root, 0, name),
+                                           .data = dun_buf_view(&commands),
+                                           .options.fence.has_commands = true}};
     (void)store_state_stamp(s, group, &publish.publish.options);
     store_op_encode(&publish, op);
     dun_buf_deinit(&commands);

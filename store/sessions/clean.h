@@ -3,7 +3,7 @@
  * suspicion costs those wills and a reconnect, but nothing else, because of the fence (apply.h).
  * Connections from before a new epoch are ghosts: their workers have closed them, perhaps in the lost part of
  * the log, and will not do so again. The primary ends those too, although their peers are alive.
- * The primary also names the sessions whose delayed will or end is due. */
+ * The primary also names the sessions whose delayed will or end is due, and the exports that no voter runs. */
 #ifndef DUN_STORE_SESSIONS_CLEAN_H
 #define DUN_STORE_SESSIONS_CLEAN_H
 
@@ -18,6 +18,7 @@ struct sessions_judge {
     uint64_t clock_ms; /* the time that the group's next operation would get */
     /* Returns how long ago that boot last showed a sign of life. NULL: the cluster lacks FORMAT_WINDOWS. */
     uint64_t (*silence_ms)(const void *ctx, const char *peer, uint64_t boot);
+    bool has_all_voters; /* it is in contact with each of them */
 };
 
 /* Appends an operation to the empty @op, or returns false if nothing is due. Call it at least once a second

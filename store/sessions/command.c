@@ -46,6 +46,10 @@ static const struct fields {
                         AT(ago_ms)},
                        {0}},
     [SESSION_ANNOUNCE] = {{0}, {AT(filter)}},
+    [SESSION_ROUTE_CLAIM] = {{AT(conn), AT(id), AT(flags), AT(seq)},
+                             {AT(peer), AT(client), AT(filter)}},
+    [SESSION_ROUTE_SAVE] = {{AT(id), AT(flags), AT(seq)}, {AT(window)}},
+    [SESSION_ROUTE_DROP] = {{AT(conn), AT(id)}, {AT(client)}},
 };
 #undef AT
 

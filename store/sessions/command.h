@@ -62,6 +62,10 @@ enum session_entry_type {
      * `ago_ms` is 0, the connection may have ended so long ago, and its will spares newer values. */
     SESSION_LEAVE,
     SESSION_ANNOUNCE, /* the operation's next ATTACH or REPLACE has events in the channel `filter` */
+    /* These need FORMAT_ROUTES; see route.h. In them, `client` is the name of a route. */
+    SESSION_ROUTE_CLAIM, /* gives it to the fence's connection, if it is still at `conn` and the number `id` */
+    SESSION_ROUTE_SAVE, /* has a running number; adds `id` losses, and saves `seq` or the positions in `window` */
+    SESSION_ROUTE_DROP, /* removes it, with the same condition as a CLAIM */
     SESSION_ENTRY_TYPES
 };
 

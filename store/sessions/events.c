@@ -1,6 +1,8 @@
 /* store/sessions/events.c: see the header. */
 #include "store/sessions/events.h"
 
+#include "store/envelope.h"
+
 #include <inttypes.h>
 
 const char *session_reason_text(enum session_reason reason)
@@ -48,7 +50,13 @@ static void publish_event(struct session_run *run, const struct session_record *
     write_member(&b, "peer", dun_slice_str(r->owner->peer));
     if (reason != NULL) write_member(&b, "reason", dun_slice_str(reason));
     dun_buf_printf(&b, "\"time_ms\":%" PRIu64 "}", run->clock_ms);
-    session_publish(run, dun_blob_text(r->owner->events), dun_buf_view(&b));
+    size_t len = b.len;
+    /* An export may make its key of the device. */
+    store_envelope_write(&b, &(struct store_envelope){.flags = 2 | STORE_ENVELOPE_SENDER,
+                                                      .user = key.user,
+                                                      .client = key.client});
+    session_publish(run, dun_blob_text(r->owner->events), dun_slice(b.data, len),
+                    dun_slice(b.data + len, b.len - len));
     dun_buf_deinit(&b);
 }
 

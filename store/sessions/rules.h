@@ -5,28 +5,33 @@
 #include "store/rules.h"
 
 /* X(constant, name, what it breaks) */
-#define SESSION_MUTATION_MAP(X)                                                                \
-    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing")         \
-    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                         \
-    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")         \
-    X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again")        \
-    X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")         \
-    X(BLIND_REPLACE, blind_replace, "a late CONNECT takes over a newer connection")            \
-    X(FIRST_ATTACH_ENDS, first_attach_ends, "a late CONNECT erases a session")                 \
-    X(STALE_WINDOW, stale_window, "a late save replaces a newer window")                       \
-    X(VALUES_FORGOTTEN, values_forgotten, "a window without room loses its retained messages") \
-    X(NO_STAMP, no_stamp, "a late save removes a delivery that its member has adopted since")  \
-    X(SLOT_SKIPS_REFUSED, slot_skips_refused, "a slot passes a delivery that has no room")     \
-    X(UNCLAIMED_PENDING, unclaimed_pending, "a backlog releases a share's pending message")    \
-    X(OLD_IDENTIFIERS, old_identifiers, "after a restore, a new publish counts as a repeat")   \
-    X(GHOSTS_STAY, ghosts_stay, "a connection from before a restore keeps its slots")          \
-    X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")               \
-    X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")                  \
-    X(SILENT_TAKEOVER, silent_takeover, "a client is connected twice in a row")                \
-    X(STREAM_DROPS_EVENTS, stream_drops_events, "a snapshot forgets who has events")           \
-    X(BLIND_WILL, blind_will, "a dead peer's will replaces a newer value")                     \
-    X(WILL_OUTLASTS_RETURN, will_outlasts_return, "a held will is published at the return")    \
-    X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values")        \
+#define SESSION_MUTATION_MAP(X)                                                                  \
+    X(NO_FENCE, no_fence, "a connection that has lost its session goes on publishing")           \
+    X(NO_NUMBER, no_number, "a publish overtakes one that has failed")                           \
+    X(LATE_WILL, late_will, "a takeover leaves the will to the old connection's peer")           \
+    X(NO_IDENTIFIER, no_identifier, "a repeated publish with QoS 2 is committed again")          \
+    X(SLOT_LENT_TWICE, slot_lent_twice, "two members of a share get the same message")           \
+    X(BLIND_REPLACE, blind_replace, "a late CONNECT takes over a newer connection")              \
+    X(FIRST_ATTACH_ENDS, first_attach_ends, "a late CONNECT erases a session")                   \
+    X(STALE_WINDOW, stale_window, "a late save replaces a newer window")                         \
+    X(VALUES_FORGOTTEN, values_forgotten, "a window without room loses its retained messages")   \
+    X(NO_STAMP, no_stamp, "a late save removes a delivery that its member has adopted since")    \
+    X(SLOT_SKIPS_REFUSED, slot_skips_refused, "a slot passes a delivery that has no room")       \
+    X(UNCLAIMED_PENDING, unclaimed_pending, "a backlog releases a share's pending message")      \
+    X(OLD_IDENTIFIERS, old_identifiers, "after a restore, a new publish counts as a repeat")     \
+    X(GHOSTS_STAY, ghosts_stay, "a connection from before a restore keeps its slots")            \
+    X(ONE_STATE_LIMIT, one_state_limit, "all users are refused at state_memory")                 \
+    X(GREEDY_USER, greedy_user, "one user fills the state up to the ceiling")                    \
+    X(SILENT_TAKEOVER, silent_takeover, "a client is connected twice in a row")                  \
+    X(STREAM_DROPS_EVENTS, stream_drops_events, "a snapshot forgets who has events")             \
+    X(BLIND_WILL, blind_will, "a dead peer's will replaces a newer value")                       \
+    X(WILL_OUTLASTS_RETURN, will_outlasts_return, "a held will is published at the return")      \
+    X(EXPORT_SAVES_SENT, export_saves_sent, "an export saves what Kafka has yet to acknowledge") \
+    X(EXPORT_SKIPS_FAILED, export_skips_failed, "an export goes on after a failed record")       \
+    X(IMPORT_UNSAVED, import_unsaved, "a record is imported without its position")               \
+    X(IMPORT_OVERTAKES, import_overtakes, "a record is imported after a lost one")               \
+    X(ROUTE_UNFENCED, route_unfenced, "a route's earlier holder goes on importing")              \
+    X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values")          \
     X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -150,6 +155,35 @@ static inline bool rules_will_spares_value(bool is_newer)
 static inline bool rules_return_cancels_will(bool is_in_grace)
 {
     return is_in_grace && !DUN_MUTATE(MUTATION_WILL_OUTLASTS_RETURN);
+}
+
+/* The next holder begins at the saved position, so Kafka must have everything up to there. */
+static inline uint64_t rules_export_saves(uint64_t acknowledged_to, uint64_t read_to)
+{
+    return DUN_MUTATE(MUTATION_EXPORT_SAVES_SENT) ? read_to : acknowledged_to;
+}
+
+static inline bool rules_export_goes_back(bool has_failed)
+{
+    return has_failed && !DUN_MUTATE(MUTATION_EXPORT_SKIPS_FAILED);
+}
+
+/* With a later save, the holder could die between the message and its position. */
+static inline bool rules_import_saves_position(void)
+{
+    return !DUN_MUTATE(MUTATION_IMPORT_UNSAVED);
+}
+
+/* A later record would move the position past the one that is missing. */
+static inline bool rules_route_refuses_skip(bool skips)
+{
+    return skips && !DUN_MUTATE(MUTATION_IMPORT_OVERTAKES);
+}
+
+/* A frozen holder would import again what its successor has imported. */
+static inline bool rules_route_has_fence(void)
+{
+    return !DUN_MUTATE(MUTATION_ROUTE_UNFENCED);
 }
 
 static inline bool rules_snapshot_has_users(void)

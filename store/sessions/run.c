@@ -11,10 +11,12 @@ static void add_publish(struct session_run *run, struct dun_slice op, struct dun
     mp_write_uint(run->publishes, since_ms);
 }
 
-void session_publish(struct session_run *run, struct dun_slice channel, struct dun_slice data)
+void session_publish(struct session_run *run, struct dun_slice channel, struct dun_slice data,
+                     struct dun_slice tags)
 {
     struct dun_buf bytes = {0};
-    struct store_op op = {.type = STORE_OP_PUBLISH, .publish = {.channel = channel, .data = data}};
+    struct store_op op = {.type = STORE_OP_PUBLISH,
+                          .publish = {.channel = channel, .data = data, .tags = tags}};
     store_op_encode(&op, &bytes);
     add_publish(run, dun_buf_view(&bytes), dun_slice("", 0), 0);
     dun_buf_deinit(&bytes);
@@ -23,7 +25,8 @@ void session_publish(struct session_run *run, struct dun_slice channel, struct d
 void session_flush_notices(struct session_run *run)
 {
     if (run->notices.len == 0) return;
-    session_publish(run, dun_slice(run->channel, run->channel_len), dun_buf_view(&run->notices));
+    session_publish(run, dun_slice(run->channel, run->channel_len), dun_buf_view(&run->notices),
+                    dun_slice("", 0));
     dun_buf_deinit(&run->notices);
 }
 

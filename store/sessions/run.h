@@ -50,7 +50,8 @@ void session_notify(struct session_run *run, const struct session_record *r,
                     struct session_entry notice);
 void session_flush_notices(struct session_run *run);
 /* Publishes @data to @channel, for no user. */
-void session_publish(struct session_run *run, struct dun_slice channel, struct dun_slice data);
+void session_publish(struct session_run *run, struct dun_slice channel, struct dun_slice data,
+                     struct dun_slice tags);
 /* Does nothing if @r has no will. Unless @since_ms is 0, the will spares values from after that time. */
 void session_publish_will(struct session_run *run, struct session_record *r, uint64_t since_ms);
 

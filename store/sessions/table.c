@@ -6,6 +6,7 @@
 #include "base/name.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
+#include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 
 #include <sodium.h>
@@ -272,7 +273,7 @@ void session_claim(const struct session_table *t, struct session_sub *sub)
     claim->owner = share != NULL ? (void *)share : sub->state;
     if (is_owed)
         backlog_claim_set(t->states.backlogs, claim, session_key_of(sub->state->record).root,
-                          filter, seq);
+                          filter, seq, false);
     else
         backlog_claim_drop(t->states.backlogs, claim);
 }
@@ -292,6 +293,7 @@ void session_table_destroy(struct session_table *t)
     if (t == NULL) return;
     DUN_MAP_EACH (r, &t->by_conn, struct session_record, by_conn)
         session_remove(t, r);
+    session_routes_destroy(t);
     DUN_ASSERT(t->bytes == 0 && t->owners.count == 0);
     session_states_deinit(&t->states);
     session_users_deinit(&t->users);

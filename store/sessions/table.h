@@ -49,9 +49,10 @@ struct session_table {
     struct dun_map by_key, by_conn, owners;
     struct session_states states;
     struct session_users users;
-    uint64_t bytes;        /* of the records and their wills */
-    uint64_t exempt_bytes; /* of all records */
-    uint64_t judged_ms;    /* local: the last store_sessions_clean() */
+    struct dun_list routes; /* see route_table.h */
+    uint64_t bytes;         /* of the records and their wills */
+    uint64_t exempt_bytes;  /* of all records */
+    uint64_t judged_ms;     /* local: the last store_sessions_clean() */
 };
 
 struct session_table *session_table_create(const uint8_t hash_key[SESSION_HASH_KEY_BYTES]);

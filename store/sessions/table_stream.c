@@ -13,7 +13,9 @@
  *   ORPHAN  offset, packet identifier; the subscription is any member
  *   GHOST   a connection of the owner
  *   EVENTS  connection, the channel of its events
- *   LEFT    connection, reason, will grace, will since; unless all three are 0 */
+ *   LEFT    connection, reason, will grace, will since; unless all three are 0
+ *   ROUTE   the bytes of session_route_write() */
+#include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/window.h"
 
@@ -30,13 +32,14 @@ enum kind {
     GHOST,
     EVENTS,
     LEFT,
+    ROUTE,
     KINDS
 };
 enum { SLOT_ELEMENTS = 6, ELEMENTS_MAX = 11 };
 
 static const uint32_t elements[KINDS] = {
-    [RECORD] = 11, [STATE] = 8,   [SUB] = 2,    [SHARE] = 4, [WINDOW] = 5, [BUSY] = 4,
-    [LEASE] = 5,   [PENDING] = 6, [ORPHAN] = 5, [GHOST] = 2, [EVENTS] = 3, [LEFT] = 5};
+    [RECORD] = 11, [STATE] = 8,  [SUB] = 2,   [SHARE] = 4,  [WINDOW] = 5, [BUSY] = 4, [LEASE] = 5,
+    [PENDING] = 6, [ORPHAN] = 5, [GHOST] = 2, [EVENTS] = 3, [LEFT] = 5,   [ROUTE] = 2};
 
 /* ---- writing ---- */
 
@@ -175,6 +178,12 @@ void session_table_write(const struct session_table *t, const struct session_sin
     }
     DUN_MAP_EACH (share, &t->states.shares, const struct session_share, node)
         write_share(to, share);
+    DUN_LIST_EACH (route, &t->routes, const struct session_route, link) {
+        struct dun_buf bytes = {0};
+        session_route_write(&bytes, route);
+        mp_write_bytes(begin(to, ROUTE), dun_buf_view(&bytes));
+        dun_buf_deinit(&bytes);
+    }
 }
 
 void session_table_write_ghosts(const struct session_table *t, const struct session_sink *to)
@@ -381,6 +390,7 @@ bool session_read(struct mp_reader *in, struct session_table *t, uint64_t epoch)
     if (kind == SHARE) return read_share(in, t);
     if (kind == WINDOW) return read_window(in, t);
     if (kind == EVENTS) return read_events(in, t);
+    if (kind == ROUTE) return session_route_read(t, mp_read_bytes(in, DUN_PAYLOAD_MAX));
     if (kind == LEFT) return read_departure(in, t);
     return kind == GHOST ? read_ghost(in, t) : read_member_record(in, t, kind);
 }

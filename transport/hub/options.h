@@ -65,10 +65,13 @@ struct hub_scoped_key {
 };
 
 /* The hub carries these for transport/protocol/mqtt/, and guards the topic of events. */
+struct route_table;
+
 struct mqtt_options {
-    const char *namespace;          /* the name of a tree; NULL: MQTT is off */
-    const struct mqtt_users *users; /* NULL: there are none */
-    const char *events_topic;       /* NULL: there are no connection events */
+    const char *namespace;            /* the name of a tree; NULL: MQTT is off */
+    const struct mqtt_users *users;   /* NULL: there are none */
+    const char *events_topic;         /* NULL: there are no connection events */
+    const struct route_table *routes; /* NULL: there are none; it never changes */
     uint32_t session_expiry_max_s, will_grace_s;
     bool require_certificate, narrow_filters, drop_refused;
 };

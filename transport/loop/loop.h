@@ -50,7 +50,8 @@ struct loop_config {
     bool store_sync_always, store_restored;
     uint64_t worker_inbox_bytes; /* commits one worker has yet to deliver; beyond it its cursors are
                                   * compared with the logs instead. 0 = 64 MiB */
-    const struct hub_feeds *feeds; /* must outlive the loop; NULL: there are none */
+    const struct hub_feeds *feeds;   /* must outlive the loop; NULL: there are none */
+    const struct hub_routes *routes; /* likewise */
     struct tls_server *tls; /* of the listeners that have it; must outlive the loop; NULL: none */
     const struct dun_log *log;
     void *ctx;

@@ -55,6 +55,11 @@ static void ops_listen(void *ctx, uint32_t group, bool opened)
 static dun_err ops_submit(void *ctx, uint64_t cookie, const struct hub_publish *p)
 {
     struct worker_ops *o = ctx;
+    if (p->direct != NULL) {
+        const struct hub_routes *r = o->l->config.routes;
+        const struct route_message m = {.channel = p->channel, .data = p->data, .tags = p->tags};
+        return r->publish(r->ctx, cookie, p->direct, &m);
+    }
     if (p->ns != NULL && p->ns->source != HUB_SOURCE_CLUSTER) {
         const struct hub_feeds *f = o->l->config.feeds;
         return hub_source_takes(p->ns->source) ? f->publish(f->ctx, cookie, p) : DUN_E_DENIED;
@@ -212,6 +217,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .ping_load = &o->l->ping_load,
                             .bulk = o->l->bulk,
                             .feeds = o->l->config.feeds,
+                            .routes = o->l->config.routes,
                             .change_voters = ops_change_voters,
                             .drain = ops_drain,
                             .status = ops_status,

@@ -140,6 +140,9 @@
     X(MQTT_DROPPED, "mqtt_dropped_total",                                                          \
       "Refused publishes that this peer acknowledged and dropped, because of mqtt.drop_refused.",  \
       SINGLE)                                                                                      \
+    X(MQTT_DIRECT_DROPPED, "mqtt_direct_dropped_total",                                            \
+      "Publishes with QoS 0 that a direct route has dropped, because Kafka did not take them.",    \
+      SINGLE)                                                                                      \
     X(MQTT_SKIPPED, "mqtt_skipped_total",                                                          \
       "Messages that an MQTT subscriber did not get, because they exceeded its Maximum Packet "    \
       "Size or their channel was no valid topic.",                                                 \

@@ -180,7 +180,7 @@ static void owed_messages_move_in_all_their_backlogs(void **state)
     store_group_open_sessions(s, g);
     for (size_t i = 0; i < DUN_COUNT(filters); i++)
         backlog_claim_set(g->backlogs, &claims[i], dun_slice_str("@d:"), dun_slice_str(filters[i]),
-                          0);
+                          0, false);
     store_group_leave(s, group, before);
     for (size_t i = 1; i < DUN_COUNT(survivors); i += 9)
         fx_drop(s, group, now_ms, survivors[i]->channel);

@@ -56,7 +56,8 @@ static bool has_numbered_room(const struct hub *h)
 uint64_t pace_feed_bytes_max(const struct hub *h)
 {
     uint64_t workers = h->options->worker_count != 0 ? h->options->worker_count : 1;
-    uint64_t share = h->ops.feeds->publish_room / 4 / workers;
+    uint64_t room = h->ops.feeds != NULL ? h->ops.feeds->publish_room : h->ops.routes->publish_room;
+    uint64_t share = room / 4 / workers;
     return share < PACE_IN_FLIGHT_BYTES_MAX ? share : PACE_IN_FLIGHT_BYTES_MAX;
 }
 
@@ -65,16 +66,25 @@ static bool has_feed_room(const struct hub *h)
     return h->pace.feed_count < PACE_IN_FLIGHT_MAX && h->pace.feed_bytes < pace_feed_bytes_max(h);
 }
 
+static bool may_use_feed(const struct session *s)
+{
+    const struct pace *p = &s->hub->pace;
+    bool turn = s == p->turn ? p->turn_left > 0 : dun_list_empty(&p->feed);
+    return s->extra->feed_count == 0 || (turn && has_feed_room(s->hub));
+}
+
+bool pace_holds_direct(struct session *s)
+{
+    if (may_use_feed(s)) return false;
+    if (!pace_is_paused(s)) dun_list_append(&s->hub->pace.feed, &session_extra(s)->in_paused);
+    counter_add(&s->hub->counters, COUNTER_PACED, 1);
+    return true;
+}
+
 bool pace_holds_feed(struct session *s, struct dun_slice channel)
 {
-    struct hub *h = s->hub;
-    struct pace *p = &h->pace;
-    if (s->extra->feed_count == 0) return false;
-    bool turn = s == p->turn ? p->turn_left > 0 : dun_list_empty(&p->feed);
-    if ((turn && has_feed_room(h)) || !hub_publishes_to_feed(hub_ns(h, channel))) return false;
-    if (!pace_is_paused(s)) dun_list_append(&p->feed, &session_extra(s)->in_paused);
-    counter_add(&h->counters, COUNTER_PACED, 1);
-    return true;
+    return !may_use_feed(s) && hub_publishes_to_feed(hub_ns(s->hub, channel)) &&
+           pace_holds_direct(s);
 }
 
 void pace_feed_released(struct session *s)
@@ -109,11 +119,11 @@ bool pace_holds(struct session *s)
     return true;
 }
 
-void pace_published(struct session *s, uint32_t bytes)
+void pace_published(struct session *s, uint32_t bytes, bool numbered)
 {
     struct pace *p = &s->hub->pace;
-    p->numbered_count += s->proto->number != NULL;
-    *(s->proto->number != NULL ? &p->numbered_bytes : &p->bytes) += bytes;
+    p->numbered_count += numbered;
+    *(numbered ? &p->numbered_bytes : &p->bytes) += bytes;
     if (s == p->turn && p->turn_left > 0) p->turn_left--;
 }
 

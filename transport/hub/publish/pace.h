@@ -24,10 +24,11 @@ bool hub_pace_due(const struct hub *h);
 bool pace_admits(struct session *s);
 /* true: its input must wait until hub_pace(). Ask it only if there is input. */
 bool pace_holds(struct session *s);
-void pace_published(struct session *s, uint32_t bytes); /* a publish is in flight */
-void pace_answered(struct session *s);                  /* one is no more */
+void pace_published(struct session *s, uint32_t bytes, bool numbered); /* a publish is in flight */
+void pace_answered(struct session *s);                                 /* one is no more */
 /* Returns true if @channel is a feed's, and the publish of @s to it must wait until hub_pace(). */
 bool pace_holds_feed(struct session *s, struct dun_slice channel);
+bool pace_holds_direct(struct session *s);  /* the same for a publish by a direct route */
 void pace_feed_released(struct session *s); /* one of its publishes to a feed no longer counts */
 uint64_t pace_feed_bytes_max(const struct hub *h); /* limits feed_bytes, and feed_bulk_bytes too */
 bool pace_is_paused(const struct session *s);

@@ -164,11 +164,17 @@ static void take_slot(struct hub *h, struct pending request)
     if (!p->to_feed) s->pending_count++;
 }
 
+/* A direct route has the window of the feeds. */
+static bool goes_to_feed(const struct hub_publish *pub)
+{
+    return pub->direct != NULL || hub_publishes_to_feed(pub->ns);
+}
+
 /* Submits @pub, and records it as the request @p. Errors: DUN_E_OVERLOADED. */
 static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pending p)
 {
     uint64_t cookie;
-    p.to_feed = hub_publishes_to_feed(pub->ns);
+    p.to_feed = goes_to_feed(pub);
     dun_err e = next_cookie(h, p.to_feed, &cookie);
     if (e == DUN_OK) e = h->ops.submit(h->ops.ctx, cookie, pub);
     if (e != DUN_OK) return e;
@@ -177,7 +183,7 @@ static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pendi
     p.from_client = pub->from_client;
     if (p.from_client) p.payer = quota_payer(p.s, pub->user);
     p.begun_us = h->now_us;
-    p.heard = p.kind == PUBLISH && hub_find(h, pub->channel) != NULL;
+    p.heard = p.kind == PUBLISH && pub->direct == NULL && hub_find(h, pub->channel) != NULL;
     if (p.to_feed) enter_feed_window(h, &p, pub);
     take_slot(h, p);
     return DUN_OK;
@@ -186,15 +192,15 @@ static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pendi
 static dun_err submit_paced(struct session *s, enum kind kind, uint32_t tag,
                             struct hub_publish *pub)
 {
-    bool numbered = s->proto->number != NULL;
+    bool numbered = s->proto->number != NULL && pub->direct == NULL;
     if (numbered) s->proto->number(s, &pub->options.fence);
     uint32_t bytes = (uint32_t)(pub->data.len + pub->tags.len + pub->info.len);
-    if (hub_publishes_to_feed(pub->ns)) bytes = 0;
+    if (goes_to_feed(pub)) bytes = 0;
     dun_err e = submit(
         s->hub, pub,
         (struct pending){
             .kind = (uint8_t)kind, .s = s, .tag = tag, .bytes = bytes, .numbered = numbered});
-    if (e == DUN_OK) pace_published(s, bytes);
+    if (e == DUN_OK) pace_published(s, bytes, numbered);
     return e;
 }
 

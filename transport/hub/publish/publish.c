@@ -110,6 +110,11 @@ dun_err publish_submit(struct hub *h, const struct publish_request *q)
     struct hub_publish p;
     dun_err access = check_access(h, q, &p);
     if (access != DUN_OK && access != DUN_E_MORE) return access;
+    if (p.direct != NULL) {
+        /* It needs no majority, and makes no channel. */
+        if (access == DUN_OK) access = choose_data(h, &p);
+        return access == DUN_OK ? pending_publish(q->session, q->tag, &p) : access;
+    }
     if (is_out_of_reach(h, &p)) {
         if (p.from_client) q->session->unserved = true;
         return DUN_E_UNREADY;

@@ -5,6 +5,7 @@
 #include "base/ip.h"
 #include "base/log.h"
 #include "transport/hub/state/namespace.h"
+#include "transport/routes/seam.h"
 #include "transport/source/cache.h"
 #include "transport/status/status.h"
 
@@ -41,6 +42,8 @@ struct hub_publish {
     bool reads_as_json;
     enum hub_retain { HUB_RETAIN_USUAL, HUB_RETAIN_YES, HUB_RETAIN_NO } retain; /* in a tree */
     struct store_publish_options options;
+    const struct route
+        *direct; /* not NULL: it goes to Kafka by this route, and not into the tree */
 };
 
 /* Why the request of a web page is refused. */
@@ -120,13 +123,14 @@ struct hub_ops {
     /* For an edge's node; see source/cache.h. hub_replied() and hub_completed() give the answers. Only a READ
      * may be refused. */
     dun_err (*edge)(void *ctx, const struct edge_request *r);
-    const struct dun_log *log;     /* may be NULL */
-    struct budget *budget;         /* for an edge's channels; NULL: nobody is charged */
-    struct hub_bulk *bulk;         /* of all workers, by group; NULL: this hub is alone */
-    _Atomic uint64_t *ping_load;   /* of all workers; needed if the options have a ping_budget */
-    const struct hub_feeds *feeds; /* NULL: there are none */
-    struct dashboard *dashboard;   /* only the admin listener has one */
-    struct hub_backend backend;    /* for the URLs in the options */
+    const struct dun_log *log;       /* may be NULL */
+    struct budget *budget;           /* for an edge's channels; NULL: nobody is charged */
+    struct hub_bulk *bulk;           /* of all workers, by group; NULL: this hub is alone */
+    _Atomic uint64_t *ping_load;     /* of all workers; needed if the options have a ping_budget */
+    const struct hub_feeds *feeds;   /* NULL: there are none */
+    const struct hub_routes *routes; /* likewise */
+    struct dashboard *dashboard;     /* only the admin listener has one */
+    struct hub_backend backend;      /* for the URLs in the options */
     /* Sends opaque bytes to all other workers of the peer @to_name; NULL: of all peers.
      * May be lost. Errors: DUN_E_OVERLOADED. */
     dun_err (*cast)(void *ctx, const char *to_name, struct dun_slice bytes);

@@ -541,7 +541,8 @@ static rd_kafka_headers_t *headers_of(const struct producer *p, const struct pro
 static int send_record(struct producer *p, struct flight *f, const struct producer_record *r,
                        rd_kafka_headers_t *headers)
 {
-    size_t bytes = RECORD_OVERHEAD + r->key.len + r->value.len + r->publisher.len + r->tags.len;
+    size_t bytes = RECORD_OVERHEAD + r->key.len + r->value.len + r->publisher.len + r->tags.len +
+                   r->header_bytes;
     if (r->user != NULL) bytes += r->user->len;
     if (!p->open) return RD_KAFKA_RESP_ERR__DESTROY;
     f->life = &p->lives[p->now];
@@ -563,7 +564,8 @@ static int send_record(struct producer *p, struct flight *f, const struct produc
         RD_KAFKA_V_PARTITION(r->has_partition ? (int32_t)r->partition : RD_KAFKA_PARTITION_UA),
         RD_KAFKA_V_KEY(r->key.data, r->key.len),
         RD_KAFKA_V_VALUE((void *)(uintptr_t)r->value.data, r->value.len),
-        RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_OPAQUE(f), RD_KAFKA_V_END);
+        RD_KAFKA_V_TIMESTAMP((int64_t)r->time_ms), RD_KAFKA_V_HEADERS(headers),
+        RD_KAFKA_V_OPAQUE(f), RD_KAFKA_V_END);
     locked_window = NULL;
     rd_kafka_topic_destroy(topic);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return cause(client, code);
@@ -582,7 +584,7 @@ dun_err producer_publish(struct producer *p, uint64_t cookie, const struct produ
                          .has_id = r->publisher.len > 0};
     if (f->has_id) f->id = store_key_id(r->channel, r->publisher);
     f->read_back = f->has_id && p->o->rules[r->rule].in && p->position != NULL;
-    rd_kafka_headers_t *headers = headers_of(p, r);
+    rd_kafka_headers_t *headers = r->headers != NULL ? r->headers : headers_of(p, r);
     struct kafka_reply reply = {.cookie = cookie, .err = DUN_OK};
     enum repeat repeat = NO_REPEAT;
     int code = RD_KAFKA_RESP_ERR_NO_ERROR;

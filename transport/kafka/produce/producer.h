@@ -24,6 +24,8 @@
 #include "base/limits.h"
 #include "transport/kafka/kafka.h"
 
+#include <librdkafka/rdkafka.h>
+
 enum {
     PRODUCER_SHARE = 4,                      /* of max_memory: one fourth */
     PRODUCER_BYTES_MIN = 1 << 20,            /* but at least this much */
@@ -53,6 +55,10 @@ struct producer_record {
     struct dun_slice tags;        /* valid JSON object, or empty */
     bool has_partition;           /* then `partition` overrides the key */
     uint32_t partition;
+    /* These are for routes. The producer takes `headers`, which replace its own unless they are NULL. */
+    rd_kafka_headers_t *headers;
+    uint32_t header_bytes;
+    uint64_t time_ms; /* 0: now */
 };
 
 struct producer;
@@ -70,7 +76,7 @@ uint64_t producer_window_size(const struct kafka_options *o);
  * until producer_destroy(). NULL: @why says which setting is wrong. */
 struct producer *producer_create(const struct kafka_options *o, const struct kafka_ops *ops,
                                  const struct dun_log *log, char *why, size_t why_size);
-/* Lets a test replace PRODUCER_ANSWER_MS and PRODUCER_PURGE_MS, before producer_start(). */
+/* Replaces PRODUCER_ANSWER_MS and PRODUCER_PURGE_MS, before producer_start(). */
 void producer_set_deadlines(struct producer *p, uint64_t answer_ms, uint64_t purge_ms);
 /* Without it, answers have no epoch. Before producer_start(). */
 void producer_set_epochs(struct producer *p, producer_epoch_fn *epoch, void *ctx);

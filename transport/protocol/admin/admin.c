@@ -189,6 +189,7 @@ void proto_admin_request(struct session *s, const struct http_request *req)
         usage_write_metrics(h, &st, b);
         proto_metrics_write_verdict(h, &st, b);
         if (h->ops.feeds != NULL) h->ops.feeds->metrics(h->ops.feeds->ctx, b);
+        if (h->ops.routes != NULL) h->ops.routes->metrics(h->ops.routes->ctx, b);
     } else if (dun_slice_is(req->path, "/")) {
         h->ops.status(h->ops.ctx, &st);
         type = "text/html; charset=utf-8";

@@ -259,6 +259,10 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
         json_obj_key(&o, h->ops.feeds->name);
         h->ops.feeds->report(h->ops.feeds->ctx, false, b);
     }
+    if (h->ops.routes != NULL) {
+        json_obj_key(&o, "routes");
+        h->ops.routes->report(h->ops.routes->ctx, b);
+    }
     if (n->voter) append_edges(h, b->len - begin, &o);
     json_obj_end(&o);
 }

@@ -5,45 +5,30 @@
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
 #include "transport/protocol/mqtt/permit.h"
+#include "transport/protocol/mqtt/worker.h"
 
-enum { FLAG_QOS = 3, FLAG_RETAIN = 4, FLAG_EXPIRY = 8, HASH_BYTES = 8, EXPIRY_BYTES = 4 };
-
-static void write_number(struct dun_buf *b, uint64_t n, size_t bytes)
-{
-    for (; bytes != 0; bytes--, n >>= 8)
-        dun_buf_byte(b, (uint8_t)n);
-}
-
-static uint64_t take_number(struct dun_slice *rest, size_t bytes)
-{
-    uint64_t n = 0;
-    if (bytes > rest->len) bytes = rest->len;
-    for (size_t i = bytes; i != 0; i--)
-        n = n << 8 | rest->data[i - 1];
-    *rest = dun_slice(rest->data + bytes, rest->len - bytes);
-    return n;
-}
-
-static void write_tags(struct dun_buf *b, const struct mqtt_message *m, bool is_will,
-                       uint64_t publisher)
+static void write_tags(struct dun_buf *b, const struct mqtt_conn *c, const struct mqtt_message *m,
+                       uint8_t flags)
 {
     if (m->retain && m->payload.len == 0) dun_buf_str(b, STORE_DELETION_TAGS);
-    dun_buf_byte(b, '\0');
-    dun_buf_byte(b, (uint8_t)(m->qos | (m->retain ? FLAG_RETAIN : 0) |
-                              (m->has_expiry ? FLAG_EXPIRY : 0) |
-                              (is_will ? STORE_ENVELOPE_WILL : 0)));
-    write_number(b, publisher, HASH_BYTES);
-    if (m->has_expiry) write_number(b, m->expiry_s, EXPIRY_BYTES);
+    flags |= m->qos | (m->retain ? STORE_ENVELOPE_RETAIN : 0) |
+             (m->has_expiry ? STORE_ENVELOPE_EXPIRY : 0);
+    store_envelope_write(b, &(struct store_envelope){.flags = flags,
+                                                     .expiry_s = m->expiry_s,
+                                                     .publisher = c->publisher,
+                                                     .user = dun_blob_text(c->who.user),
+                                                     .client = dun_blob_text(c->client)});
     mqtt_write_forwarded(b, m->properties);
 }
 
-/* Each lifetime of values costs the store a list, so there are only a few. Readers go by the exact one. */
-static uint64_t lifetime_ms(uint32_t expiry_s)
+/* Only Kafka gets the names of a publisher, so they take memory only in messages that go there. */
+static bool keeps_sender(const struct mqtt_conn *c, const struct mqtt_message *m, bool is_will,
+                         struct dun_slice channel)
 {
-    uint64_t seconds = 1;
-    while (seconds < expiry_s)
-        seconds *= 2;
-    return seconds * 1000;
+    struct hub *h = c->session->hub;
+    const struct route_table *routes = h->options->mqtt.routes;
+    if (mqtt_worker_of(h)->has_windows) return route_table_exports(routes, channel);
+    return !is_will && mqtt_may_go_direct(m) && route_table_find_direct(routes, channel) != NULL;
 }
 
 bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m, bool is_will,
@@ -59,9 +44,13 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
                                     .device = dun_blob_text(c->client)};
     p->from_client = true;
     p->retain = m->retain && !deletes ? HUB_RETAIN_YES : HUB_RETAIN_NO;
-    p->options.value_ttl_ms = m->has_expiry ? lifetime_ms(m->expiry_s) : 0;
+    p->options.value_ttl_ms = m->has_expiry ? store_envelope_value_ttl_ms(m->expiry_s) : 0;
     p->data = deletes ? dun_slice_str(STORE_DELETION_DATA) : m->payload;
-    write_tags(b, m, is_will, c->publisher);
+    bool has_channel = mqtt_channel_of(c, m->topic, name, &p->channel);
+    write_tags(
+        b, c, m,
+        (is_will ? STORE_ENVELOPE_WILL : 0) |
+            (has_channel && keeps_sender(c, m, is_will, p->channel) ? STORE_ENVELOPE_SENDER : 0));
     size_t tags_len = b->len;
     if (p->data.len == 0 || json_check(p->data) != DUN_OK) {
         dun_buf_byte(b, PAYLOAD_MARK);
@@ -70,7 +59,7 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
     }
     p->tags = dun_slice(b->data, tags_len);
 
-    if (!mqtt_channel_of(c, m->topic, name, &p->channel))
+    if (!has_channel)
         *problem = (struct mqtt_problem){MQTT_BAD_TOPIC,
                                          "with its namespace, a topic may have at most 255 bytes"};
     else if (tags_len > DUN_TAGS_MAX)
@@ -115,21 +104,17 @@ bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem)
 
 struct mqtt_stored mqtt_stored_of(const struct store_msg *m)
 {
-    struct dun_slice channel = store_msg_origin(m), rest = store_msg_envelope(m);
+    struct dun_slice channel = store_msg_origin(m);
+    struct store_envelope e = store_envelope_read(store_msg_tags(m));
     size_t root_len = pattern_root_len(channel);
     bool deletes = store_msg_deletes(m);
-    struct mqtt_stored out = {
+    return (struct mqtt_stored){
         .message = {.topic = dun_slice(channel.data + root_len, channel.len - root_len),
                     .payload = deletes ? dun_slice("", 0) : payload_bytes(m->data),
-                    .qos = 2,
-                    .retain = deletes}};
-    if (rest.len == 0) return out;
-    uint64_t flags = take_number(&rest, 1);
-    out.message.qos = flags & FLAG_QOS;
-    out.message.retain = (flags & FLAG_RETAIN) != 0;
-    out.message.has_expiry = (flags & FLAG_EXPIRY) != 0;
-    out.publisher = take_number(&rest, HASH_BYTES);
-    if (out.message.has_expiry) out.message.expiry_s = (uint32_t)take_number(&rest, EXPIRY_BYTES);
-    out.message.properties = rest;
-    return out;
+                    .properties = e.properties,
+                    .expiry_s = e.expiry_s,
+                    .qos = e.flags & STORE_ENVELOPE_QOS,
+                    .retain = deletes || (e.flags & STORE_ENVELOPE_RETAIN) != 0,
+                    .has_expiry = (e.flags & STORE_ENVELOPE_EXPIRY) != 0},
+        .publisher = e.publisher};
 }

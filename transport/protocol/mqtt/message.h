@@ -1,7 +1,6 @@
 /* transport/protocol/mqtt/message.h: an MQTT message as a publish, and back.
- * What only MQTT knows of a message is its envelope (store/envelope.h). Disks keep that format:
- *   flags, 1 byte; the publisher's hash, 8; the expiry in seconds, 4, if flagged; forwarded properties
- * The numbers are little-endian. An empty retained message is a deletion (store/deletion.h). */
+ * What only MQTT knows of a message is its envelope (store/envelope.h).
+ * An empty retained message is a deletion (store/deletion.h). */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_MESSAGE_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_MESSAGE_H
 
@@ -18,6 +17,12 @@ bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem);
 static inline bool mqtt_is_bridge_state(const struct mqtt_conn *c, struct dun_slice topic)
 {
     return c->is_bridge && dun_slice_starts(topic, "$SYS/broker/connection/");
+}
+
+/* Other messages need the store, so they go through the tree also if their route is direct. */
+static inline bool mqtt_may_go_direct(const struct mqtt_message *m)
+{
+    return m->qos < 2 && !m->retain;
 }
 
 struct mqtt_stored {

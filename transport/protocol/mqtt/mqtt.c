@@ -241,8 +241,11 @@ static void number(struct session *s, struct store_fence *fence)
 static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
 {
     struct mqtt_conn *c = mqtt_conn(s);
-    if (--c->unanswered == 0) c->is_held = false;
-    if (c->state == MQTT_ATTACHING)
+    bool is_direct = (tag & MQTT_TAG_OF_DIRECT) != 0;
+    if (!is_direct && --c->unanswered == 0) c->is_held = false;
+    if (is_direct)
+        mqtt_direct_replied(c, tag, r->err);
+    else if (c->state == MQTT_ATTACHING)
         mqtt_connect_replied(c, r);
     else if ((tag & MQTT_TAG_OF_REQUEST) != 0)
         mqtt_request_replied(c, tag, r->err);

@@ -159,6 +159,70 @@ static void submit(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message 
     c->is_held = c->number == number;
 }
 
+/* Returns the route that takes @m past the tree, or NULL. */
+static const struct route *find_direct(const struct mqtt_conn *c, const struct mqtt_message *m)
+{
+    const struct route_table *routes = c->session->hub->options->mqtt.routes;
+    char name[DUN_CHANNEL_MAX];
+    struct dun_slice channel;
+    if (routes == NULL || !mqtt_may_go_direct(m) || !mqtt_channel_of(c, m->topic, name, &channel))
+        return NULL;
+    return route_table_find_direct(routes, channel);
+}
+
+static void drop_direct(struct mqtt_conn *c)
+{
+    counter_add(&c->session->hub->counters, COUNTER_MQTT_DIRECT_DROPPED, 1);
+}
+
+/* Returns false if the publish must run again later. It then owes no reply any more. */
+static bool submit_direct(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message *m,
+                          const struct route *route)
+{
+    static const struct mqtt_problem too_big = {MQTT_QUOTA_EXCEEDED,
+                                                "the message is over store.max_message_size, or "
+                                                "over max.message.bytes of its topic in Kafka"};
+    char name[DUN_CHANNEL_MAX];
+    struct publish_request q;
+    struct mqtt_problem problem;
+    if (!mqtt_message_to_publish(c, m, false, name, &q, &problem)) {
+        refuse_publish(c, tag, m->topic, problem, true);
+        return true;
+    }
+    q.tag = tag | MQTT_TAG_OF_DIRECT;
+    q.message.direct = route;
+    dun_err e = publish_submit(c->session->hub, &q);
+    if (e == DUN_E_OVERLOADED && tag != 0) {
+        c->work->replies.len -= sizeof(struct reply);
+        if (c->version == MQTT_5) c->work->received--;
+        session_arm(c->session, session_now_s(c->session->hub) + 1);
+        return false;
+    }
+    if (e == DUN_E_OVERLOADED)
+        drop_direct(c);
+    else if (e == DUN_E_TOO_BIG)
+        refuse_publish(c, tag, m->topic, too_big, true);
+    else if (e != DUN_OK)
+        settle_error(c, tag, m->topic, e);
+    return true;
+}
+
+void mqtt_direct_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
+{
+    /* A client discards a message after a negative PUBACK, but sends it again after a reconnect. */
+    static const struct mqtt_problem unknown = {MQTT_UNAVAILABLE,
+                                                "Kafka has not acknowledged a publish"};
+    tag &= ~(uint32_t)MQTT_TAG_OF_DIRECT;
+    if (e == DUN_OK) {
+        settle(c, tag, (struct mqtt_problem){0});
+    } else if (tag == 0) {
+        drop_direct(c);
+    } else if (c->state == MQTT_CONNECTED) {
+        mqtt_log(c, "mqtt_closed", dun_slice("", 0), unknown);
+        mqtt_conn_close(c, unknown);
+    }
+}
+
 /* Gives @m the topic of its @alias, or the alias its topic. Returns false if that has closed @c. */
 static bool resolve_alias(struct mqtt_conn *c, uint16_t alias, struct mqtt_message *m)
 {
@@ -193,7 +257,8 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
         settle(c, owe_reply(c, MQTT_PUBREC, p->id), (struct mqtt_problem){0});
         return true;
     }
-    if (!mqtt_conn_may_submit(c)) return false;
+    const struct route *direct = find_direct(c, &m);
+    if (direct != NULL ? pace_holds_direct(c->session) : !mqtt_conn_may_submit(c)) return false;
     if (m.qos != 0 && c->version == MQTT_5 && mqtt_work(c)->received++ == MQTT_RECEIVE_MAX) {
         mqtt_conn_refuse(c, m.topic,
                          (struct mqtt_problem){MQTT_RECEIVE_MAX_EXCEEDED,
@@ -202,6 +267,7 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
     }
     if (m.qos == 2) (void)dun_u16_set_add(&mqtt_work(c)->unreleased, p->id);
     uint32_t tag = m.qos == 0 ? 0 : owe_reply(c, m.qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p->id);
+    if (direct != NULL) return submit_direct(c, tag, &m, direct);
     submit(c, tag, &m, m.qos == 2 && c->expiry_s != 0 ? p->id : 0);
     return true;
 }

@@ -23,4 +23,7 @@ static inline bool mqtt_is_skipping(const struct mqtt_conn *c)
     return c->work != NULL && c->work->skip_bytes != 0;
 }
 
+enum { MQTT_TAG_OF_DIRECT = 1 << 26 /* such a publish does not count in mqtt_conn.unanswered */ };
+void mqtt_direct_replied(struct mqtt_conn *c, uint32_t tag, dun_err e);
+
 #endif

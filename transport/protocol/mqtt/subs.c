@@ -85,6 +85,9 @@ struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice f
         return (struct mqtt_problem){MQTT_MALFORMED, pattern_mistake_text(kind)};
     if (kind > PATTERN_VALID)
         return (struct mqtt_problem){MQTT_BAD_FILTER, pattern_mistake_text(kind)};
+    if (route_table_find_direct(c->session->hub->options->mqtt.routes, channel) != NULL)
+        return (struct mqtt_problem){
+            MQTT_BAD_FILTER, "these topics go to Kafka by a direct route, and not to subscribers"};
     if (c->sub_count == MQTT_SUBS_MAX)
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
                                      "a connection may have at most 10,000 subscriptions"};
