@@ -154,8 +154,8 @@ dun_library(dun_loop DIRS transport/loop transport/loop/report LINK dun_protocol
 dun_library(dun_link DIRS transport/link transport/link/nng transport/link/tcp
             LINK dun_cluster nng::nng PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
 if(DUN_KAFKA)
-  dun_library(dun_kafka DIRS transport/kafka transport/kafka/consume transport/kafka/produce
-              LINK dun_store dun_codec PkgConfig::RDKAFKA Threads::Threads)
+  dun_library(dun_kafka DIRS transport/kafka transport/kafka/consume transport/kafka/produce transport/routes/kafka
+              LINK dun_routes PkgConfig::RDKAFKA Threads::Threads)
   if(DUN_SANITIZE MATCHES thread)
     set(rdkafka_dir ${CMAKE_BINARY_DIR}/librdkafka)
     add_custom_command(OUTPUT ${rdkafka_dir}/librdkafka.so.1

@@ -10,7 +10,9 @@ const struct hub_feeds *feed_hub(const struct feed *f)
 
 #include "base/alloc.h"
 #include "cmd/dunlind/config/config_kafka.h"
+#include "cmd/dunlind/config/config_mqtt.h"
 #include "transport/kafka/report.h"
+#include "transport/routes/kafka/routes.h"
 
 /* ---- what Kafka asks of the peer ---- */
 
@@ -102,10 +104,25 @@ static void usage(void *ctx, struct store_usage *out)
 
 /* ---- life ---- */
 
+/* Changes @o, which is as config_kafka() has filled it in. */
+static dun_err create_routes(struct feed *f, const struct config *c, struct kafka_options *o,
+                             char *why, size_t why_size)
+{
+    const struct route_table *table = config_mqtt(c).routes;
+    if (table == NULL) return DUN_OK;
+    f->host.name = c->name;
+    f->host.group_count = DUN_GROUPS_DEFAULT;
+    o->max_memory = o->rule_count != 0 ? c->kafka.max_memory / 2 : c->kafka.max_memory;
+    dun_err e = routes_create(&f->routes, table, o, (enum kafka_partitioner)c->kafka.partitioner,
+                              &f->host, why, why_size);
+    if (e == DUN_OK) f->routes_seam = routes_seam(f->routes);
+    return e;
+}
+
 dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log *log, char *why,
                     size_t why_size)
 {
-    *f = (struct feed){0};
+    *f = (struct feed){.host.log = log};
     struct kafka_options *o = dun_calloc(1, sizeof *o); /* too large for the stack */
     struct kafka_ops ops = {.guard = {lock, unlock, f},
                             .deliver = loop_feed,
@@ -117,7 +134,9 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                             .generation = loop_generation,
                             .raise = loop_generation_raise};
     dun_err e = config_kafka(c, o) ? kafka_create(&f->kafka, o, &ops, log, why, why_size) : DUN_OK;
+    if (e == DUN_OK) e = create_routes(f, c, o, why, why_size);
     dun_free(o);
+    if (e != DUN_OK) feed_destroy(f);
     if (e != DUN_OK || f->kafka == NULL) return e;
     f->feeds = (struct hub_feeds){.store = kafka_store(f->kafka),
                                   .first_group = DUN_GROUPS_DEFAULT,
@@ -147,6 +166,10 @@ dun_err feed_check(const struct config *c, char *why, size_t why_size)
 {
     struct kafka_options *o = dun_calloc(1, sizeof *o);
     dun_err e = config_kafka(c, o) ? kafka_check(o, why, why_size) : DUN_OK;
+    struct feed f = {0};
+    o->offline = true;
+    if (e == DUN_OK) e = create_routes(&f, c, o, why, why_size);
+    feed_destroy(&f);
     dun_free(o);
     return e;
 }
@@ -155,20 +178,29 @@ void feed_attach(struct feed *f, struct loop *loop)
 {
     f->loop = loop;
     if (f->kafka != NULL) kafka_attach(f->kafka, loop);
+    if (f->routes != NULL) loop_host_routes(loop, &f->host);
 }
 
 void feed_start(struct feed *f)
 {
     if (f->kafka != NULL) kafka_start(f->kafka);
+    if (f->routes != NULL) routes_start(f->routes);
+}
+
+void feed_release(struct feed *f)
+{
+    if (f->routes != NULL) routes_release(f->routes);
 }
 
 void feed_stop(struct feed *f)
 {
+    if (f->routes != NULL) routes_stop(f->routes);
     if (f->kafka != NULL) kafka_stop(f->kafka);
 }
 
 void feed_destroy(struct feed *f)
 {
+    if (f->routes != NULL) routes_destroy(f->routes);
     if (f->kafka != NULL) kafka_destroy(f->kafka);
 }
 
@@ -194,6 +226,11 @@ void feed_attach(struct feed *f, struct loop *loop)
 }
 
 void feed_start(struct feed *f)
+{
+    (void)f;
+}
+
+void feed_release(struct feed *f)
 {
     (void)f;
 }

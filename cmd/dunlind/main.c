@@ -177,6 +177,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
                                .store_sync_always = c->store_sync == 0,
                                .store_restored = a->line->restored,
                                .feeds = feed_hub(&a->feed),
+                               .routes = a->feed.routes_seam,
                                .tls = a->tls,
                                .log = &a->log,
                                .ctx = a,
@@ -474,6 +475,7 @@ static int run(struct app *a)
     keys_stop(&a->keys);
     notify_stop(&a->notify);
     seeker_stop(&a->seeker);
+    feed_release(&a->feed);
     loop_stop(a->loop);
     feed_stop(&a->feed);
     link_destroy(a->link);

@@ -24,7 +24,14 @@ struct route_lag store_route_lag(const struct store *s, struct route_key key)
 {
     struct backlog_lag lag = backlog_claim_lag(&find_route(s, key)->claim, 0, 0);
     uint64_t age_ms = lag.messages == 0 ? 0 : s->groups[key.group].clock_ms - lag.oldest_ms;
-    return (struct route_lag){lag.messages, lag.bytes, age_ms};
+    const struct store_namespace *ns = store_ns(s, key.root);
+    uint64_t limit = ns != NULL && ns->max_memory != 0 && ns->max_memory < s->max_memory
+                         ? ns->max_memory
+                         : s->max_memory;
+    /* The history keeps a quarter; see rules_backlogs_lose(). */
+    limit = limit / 4 * 3;
+    return (struct route_lag){lag.messages, lag.bytes, age_ms,
+                              limit > lag.bytes ? limit - lag.bytes : 0};
 }
 
 uint32_t store_route_read(const struct store *s, struct route_key key, uint64_t seq,

@@ -57,6 +57,7 @@ struct route_view {
 
 struct route_lag {
     uint64_t messages, bytes, age_ms;
+    uint64_t room_bytes; /* about so many more fit, if nothing else grows */
 };
 
 struct route_key {

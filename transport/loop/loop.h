@@ -17,6 +17,7 @@
 #include "transport/net/addr_quota.h"
 #include "transport/net/listen.h"
 #include "transport/net/stream.h"
+#include "transport/routes/holder.h"
 
 enum {
     LOOP_WORKERS_MAX = 64,
@@ -92,6 +93,9 @@ dun_err loop_generation(void *loop, struct dun_slice feed, uint64_t *out) DUN_MU
 /* Raises it if it is still @known. It may fail without a word, so look and ask again. @feed: at
  * most LOOP_FEED_MAX bytes. */
 void loop_generation_raise(void *loop, struct dun_slice feed, uint64_t known);
+
+/* Fills in the functions and the limits of @host, for a loop that has routes. */
+void loop_host_routes(struct loop *l, struct route_host *host);
 
 /* How many connections each of @workers may have under the limit on open files.
  * Errors: DUN_E_CONFIG too few. */

@@ -46,7 +46,7 @@ static rd_kafka_resp_err_t ask_question(struct leader *l, uint32_t question)
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)l->batch_count);
     DUN_LIST_EACH (q, &l->batch, struct offsets_query, node)
         if (question < q->count && q->err == RD_KAFKA_RESP_ERR_NO_ERROR)
-            rd_kafka_topic_partition_list_add(list, q->topic->name, q->partition)->offset =
+            rd_kafka_topic_partition_list_add(list, q->name, q->partition)->offset =
                 q->questions[question];
     rd_kafka_resp_err_t err = RD_KAFKA_RESP_ERR_NO_ERROR;
     if (list->cnt > 0)
@@ -79,7 +79,7 @@ static void *ask_batch(void *arg)
 static bool batch_has(const struct leader *l, const struct offsets_query *q)
 {
     DUN_LIST_EACH (other, &l->batch, const struct offsets_query, node)
-        if (other->topic == q->topic && other->partition == q->partition) return true;
+        if (other->name == q->name && other->partition == q->partition) return true;
     return false;
 }
 

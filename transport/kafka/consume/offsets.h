@@ -14,13 +14,14 @@ enum { OFFSETS_QUESTIONS_MAX = 4 };
 
 struct offsets_query {
     struct dun_list_node node;
-    const struct topic *topic;
+    const char *name; /* of the topic; all its queries have the same pointer */
     int32_t partition, leader;
     uint32_t count;
     int64_t questions[OFFSETS_QUESTIONS_MAX]; /* times or logical offsets, asked in this order */
     int64_t answers[OFFSETS_QUESTIONS_MAX];   /* negative: no record is that young */
     rd_kafka_resp_err_t err;                  /* if set, there are no answers */
     /* For the caller. */
+    const struct topic *topic;
     enum { OFFSETS_FOR_START, OFFSETS_FOR_RANGE, OFFSETS_FOR_PROBE } purpose;
     uint64_t life;
 };

@@ -33,7 +33,8 @@ static void ask_offsets(struct watch *w, struct watched *d, uint32_t partition)
 {
     const struct kafka_rule *r = w->topics->rules[d->topic->rule].options;
     struct watched_partition *p = &d->partitions[partition];
-    struct offsets_query q = {.topic = d->topic,
+    struct offsets_query q = {.name = d->topic->name,
+                              .topic = d->topic,
                               .partition = (int32_t)partition,
                               .leader = watched_leader(d, partition),
                               .count = ASK_LOW + 1,

@@ -231,7 +231,8 @@ static void poll_topic(struct watch *w, struct watched *d)
             continue;
         d->polled = true;
         offsets_ask(w->offsets,
-                    &(struct offsets_query){.topic = d->topic,
+                    &(struct offsets_query){.name = d->topic->name,
+                                            .topic = d->topic,
                                             .partition = (int32_t)i,
                                             .leader = watched_leader(d, i),
                                             .count = 2,
