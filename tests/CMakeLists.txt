@@ -130,6 +130,7 @@ target_link_libraries(dun_test_config dun_loop dun_client $<TARGET_NAME_IF_EXIST
 target_link_libraries(unit_cmd_test_config_kafka dun_test_config)
 target_link_libraries(unit_cmd_test_config_mqtt dun_test_config)
 target_link_libraries(unit_cmd_test_config_newest dun_test_config)
+target_link_libraries(unit_cmd_test_config_routes dun_test_config)
 target_link_libraries(unit_cmd_test_config_trees dun_test_config)
 target_sources(unit_cmd_test_renewal PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlind/renewal.c)
 target_link_libraries(unit_cmd_test_renewal dun_test_config)

@@ -8,6 +8,7 @@
 #include "base/name.h"
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_routes.h"
 #include "cmd/dunlind/config/config_template.h"
 #include "cmd/dunlind/config/config_users.h"
 #include "cmd/spelling.h"
@@ -23,10 +24,10 @@
 /* Is @name one that the MAP @k can hold, with the name of @k before it? */
 static bool is_in_map(const struct key *k, const char *name)
 {
-    if (k->kind != MAP && k->kind != USERS) return false;
+    if (k->kind != MAP && k->kind != USERS && k->kind != ROUTES) return false;
     size_t n = strlen(k->name);
     if (strncmp(name, k->name, n) != 0 || name[n] != '.') return false;
-    if (k->kind == USERS) return true; /* config_users.c checks the rest */
+    if (k->kind != MAP) return true; /* config_users.c or config_routes.c checks the rest */
     const char *own = name + n + 1;
     size_t len = strlen(own);
     static const char letters[] =
@@ -35,7 +36,7 @@ static bool is_in_map(const struct key *k, const char *name)
            strspn(own, (k->flags & KEY_HEADERS) != 0 ? letters : strchr(letters, 'a')) == len;
 }
 
-static const struct key *find_key(const char *name)
+const struct key *config_find_key(const char *name)
 {
     for (size_t i = 0; i < config_keys.count; i++)
         if (strcmp(config_keys.at[i].name, name) == 0 || is_in_map(&config_keys.at[i], name))
@@ -52,14 +53,14 @@ static const struct key *find_option(const char *name)
 
 const struct config_source *config_source_of(const struct config *c, const char *key)
 {
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     DUN_ASSERT(k != NULL);
     return &c->sources[k - config_keys.at];
 }
 
 bool config_is_secret(const char *key)
 {
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     if (k == NULL) return false;
     if ((k->flags & KEY_PASSWORDS) != 0) return config_kafka_is_secret(key + strlen(k->name));
     return (k->flags & KEY_SECRET) != 0;
@@ -81,8 +82,9 @@ const void *config_option_at(const struct config *c, uint32_t place, const struc
 enum config_form config_form_of(const char *key)
 {
     size_t n = strlen(key);
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     if (k != NULL && k->kind == MAP && strcmp(k->name, key) == 0) return CONFIG_MAP;
+    if (k != NULL && k->kind == ROUTES) return CONFIG_ROUTES;
     if (k != NULL) return k->kind == LIST ? CONFIG_LIST : CONFIG_VALUE;
     for (size_t i = 0; i < config_keys.count; i++)
         if (strncmp(config_keys.at[i].name, key, n) == 0 && config_keys.at[i].name[n] == '.')
@@ -96,15 +98,20 @@ bool config_option_is_list(const char *option)
     return k != NULL && k->kind == LIST;
 }
 
-bool config_option_is_channel(const char *option)
+bool config_is_channel(const char *key)
 {
-    const struct key *k = find_option(option);
+    const struct key *list = config_find_key(key), *k = find_option(key);
+    if (list != NULL && list->kind == ROUTES) {
+        const struct key_table fields = config_routes_fields(list);
+        for (uint32_t i = 0; i < fields.count; i++)
+            if (strcmp(fields.at[i].name, strrchr(key, '.') + 1) == 0) k = &fields.at[i];
+    }
     return k != NULL && (k->flags & KEY_CHANNEL) != 0;
 }
 
 bool config_is_path(const char *key)
 {
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     if (k == NULL) return false;
     if (k->kind == USERS) return config_users_is_path(key);
     if (k->kind != MAP) return (k->flags & (KEY_FILE | KEY_PATH)) != 0;
@@ -116,7 +123,7 @@ bool config_is_path(const char *key)
 
 bool config_takes_one(const char *key)
 {
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     return k != NULL && (k->flags & KEY_ONE) != 0;
 }
 
@@ -406,7 +413,7 @@ static dun_err check_secret(const struct setting *s, const char *value)
 void config_check_secret(struct config *c, const char *key, const char *value,
                          const struct config_source *at)
 {
-    (void)check_secret(&(struct setting){c, find_key(key), key, at}, value);
+    (void)check_secret(&(struct setting){c, config_find_key(key), key, at}, value);
 }
 
 static dun_err set_named(const struct setting *s, void *at, const char *value)
@@ -533,6 +540,7 @@ static dun_err parse_value(const struct setting *s, void *at, const char *value,
     case USERS:
         return config_users_is_list(s->name) ? set_csv(s, NULL, value)
                                              : config_users_set(s->c, s->name, value, s->at);
+    case ROUTES: break; /* set_route() takes their fields one by one */
     case WORD: return set_word(s, at, value);
     case BOOL:
         return config_parse_bool(value, at) == DUN_OK
@@ -583,6 +591,31 @@ static void note_source(struct config_source *source, struct config_source at, d
 {
     *source = at;
     source->refused = e != DUN_OK;
+}
+
+/* The setting is "LIST.NAME.FIELD". */
+static dun_err set_route(const struct setting *s, struct config_routes *routes, const char *value)
+{
+    if (!CONFIG_HAS_KAFKA) return refuse_kafka(s);
+    const char *start = s->name + strlen(s->key->name), *dot = strrchr(start, '.');
+    if (dot == NULL || dot == start) {
+        config_fault(s->c, s->at, "%.80s: write %s.NAME.FIELD=VALUE", s->name, s->key->name);
+        return DUN_E_CONFIG;
+    }
+    struct dun_slice name = dun_slice(start + 1, (size_t)(dot - start) - 1);
+    uint32_t place = config_routes_place(routes, name);
+    if (place == routes->count && config_routes_add(s->c, s->key, name, s->at) == NULL)
+        return DUN_E_CONFIG;
+    struct config_route *r = &routes->at[place];
+    const struct key *k = config_routes_field(s->c, s->key, dot + 1, s->at);
+    dun_err e = DUN_E_CONFIG;
+    if (k != NULL) {
+        e = set_value(&(struct setting){s->c, k, s->name, s->at}, (char *)r + k->offset, value,
+                      false);
+        r->sources[k - config_routes_fields(s->key).at] = *s->at;
+    }
+    r->named.refused |= e != DUN_OK;
+    return e;
 }
 
 /* ---- namespaces ---- */
@@ -666,10 +699,11 @@ static void set_dotted_namespace(struct config *c, const char *key, const char *
 
 void config_set(struct config *c, const char *key, const char *value, struct config_source at)
 {
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     if (k != NULL) {
-        dun_err e =
-            set_value(&(struct setting){c, k, key, &at}, (char *)c + k->offset, value, false);
+        const struct setting s = {c, k, key, &at};
+        void *to = (char *)c + k->offset;
+        dun_err e = k->kind == ROUTES ? set_route(&s, to, value) : set_value(&s, to, value, false);
         note_source(&c->sources[k - config_keys.at], at, e);
         return;
     }
@@ -685,7 +719,7 @@ void config_set(struct config *c, const char *key, const char *value, struct con
 
 void config_refuse(struct config *c, const char *key, struct config_source at)
 {
-    const struct key *k = find_key(key);
+    const struct key *k = config_find_key(key);
     DUN_ASSERT(k != NULL);
     note_source(&c->sources[k - config_keys.at], at, DUN_E_CONFIG);
 }
@@ -694,7 +728,7 @@ void config_set_list(struct config *c, struct hub_namespace *ns, const char *key
                      char *const *items, const uint32_t *lines, uint32_t count,
                      struct config_source at)
 {
-    const struct key *k = ns == NULL ? find_key(key) : find_option(key);
+    const struct key *k = ns == NULL ? config_find_key(key) : find_option(key);
     DUN_ASSERT(k != NULL && (k->kind == LIST || k->kind == USERS));
     const struct setting s = {c, k, key, &at};
     void *list = ns == NULL ? (char *)c + k->offset : option_at(c, ns, k);
@@ -762,13 +796,16 @@ static bool key_of_variable(const char *name, char key[2 * CONFIG_VARIABLE_MAX])
         size_t n = strlen(config_variable_of(config_keys.at[i].name, variable));
         if (strncmp(variable, name, n) != 0) continue;
         /* DUNLIN_MQTT_USERS_FILE is a key of its own. */
-        bool has_names = config_keys.at[i].kind == MAP ||
+        bool is_route = config_keys.at[i].kind == ROUTES;
+        bool has_names = config_keys.at[i].kind == MAP || is_route ||
                          (config_keys.at[i].kind == USERS && strcmp(name + n, "_FILE") != 0);
         if (name[n] != '\0' && (!has_names || name[n] != '_')) continue;
         int end = snprintf(key, 2 * CONFIG_VARIABLE_MAX, "%s%s", config_keys.at[i].name, name + n);
-        for (char *p = key + n; p < key + end; p++)
-            *p = *p == '_' ? '.' : *p >= 'A' && *p <= 'Z' ? (char)(*p + 32) : *p;
-        return find_key(key) != NULL;
+        for (char *p = key + n; p < key + end; p++) {
+            bool is_in_route_name = is_route && p > key + n && strchr(p + 1, '_') != NULL;
+            *p = *p == '_' && !is_in_route_name ? '.' : (char)tolower((unsigned char)*p);
+        }
+        return config_find_key(key) != NULL;
     }
     return false;
 }
@@ -805,12 +842,23 @@ void config_init(struct config *c)
     }
 }
 
+static void clear_routes(struct config_routes *routes)
+{
+    for (uint32_t i = 0; i < routes->count; i++) {
+        dun_free(routes->at[i].topic);
+        dun_free(routes->at[i].filter);
+        dun_free(routes->at[i].template);
+    }
+    routes->count = 0;
+}
+
 void config_free_value(const struct key *k, void *at)
 {
     if (k->kind == TEXT || k->kind == ADDRESS) dun_free(*(char **)at);
     if (k->kind == LIST) clear_list(at);
     if (k->kind == MAP) clear_map(at);
     if (k->kind == USERS) config_users_deinit(at);
+    if (k->kind == ROUTES) clear_routes(at);
 }
 
 void config_unset(struct config *c, uint32_t index)

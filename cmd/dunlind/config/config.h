@@ -18,6 +18,7 @@
 #include "transport/hub/state/namespace.h"
 #include "transport/kafka/kafka.h"
 #include "transport/net/addr_quota.h"
+#include "transport/routes/table.h"
 
 enum {
     CONFIG_LIST_MAX = 64,
@@ -29,6 +30,7 @@ enum {
     CONFIG_NUMBER_MAX = 32,
     CONFIG_KEYS_MAX = 4,
     CONFIG_WORKERS_MAX = 64,
+    CONFIG_ROUTE_FIELDS_MAX = 5,
     CONFIG_SECRET_MIN = 16,       /* bytes; shorter ones can be guessed */
     CONFIG_SECRET_MAX = 64 << 10, /* bytes of a secret's file, or of a key in PEM */
     CONFIG_SETTINGS_MAX = 128,    /* keys, and options of a namespace */
@@ -110,6 +112,20 @@ struct config_users {
     const struct mqtt_users *table; /* one reference; NULL: there are no users */
 };
 
+/* The routes of one direction, as they were written. See config_routes.h. */
+struct config_routes {
+    uint32_t count;
+    struct config_route {
+        char name[ROUTE_NAME_MAX + 1];
+        char *topic, *filter, *template; /* NULL = none */
+        uint64_t expiry_ms;
+        uint32_t start; /* 0 newest, 1 oldest */
+        bool is_direct, retains;
+        struct config_source named; /* the first mention; it is refused if any field was */
+        struct config_source sources[CONFIG_ROUTE_FIELDS_MAX];
+    } at[ROUTES_MAX];
+};
+
 struct config_mqtt {
     char *namespace;            /* NULL: MQTT is off */
     char *listen;               /* or CONFIG_NONE; see config_mqtt_listen() */
@@ -121,6 +137,8 @@ struct config_mqtt {
     char *events_topic;                    /* NULL = none */
     uint64_t will_grace_ms;
     bool require_certificate, narrow_filters, drop_refused;
+    struct config_routes exports, imports;
+    struct route_table routes; /* made of those by config_finish() */
 };
 
 struct config {
@@ -230,12 +248,19 @@ void config_set_option(struct config *c, struct hub_namespace *ns, const char *o
                        const char *value, struct config_source at);
 
 /* A MAP is a section whose keys are not ours. */
-enum config_form { CONFIG_NOTHING, CONFIG_VALUE, CONFIG_LIST, CONFIG_SECTION, CONFIG_MAP };
+enum config_form {
+    CONFIG_NOTHING,
+    CONFIG_VALUE,
+    CONFIG_LIST,
+    CONFIG_SECTION,
+    CONFIG_MAP,
+    CONFIG_ROUTES
+};
 /* How @key is written in a file; NOTHING: no key has this name. */
 enum config_form config_form_of(const char *key);
 bool config_option_is_list(const char *option);
-bool config_option_is_channel(const char *option); /* is its value a channel template? */
-bool config_is_path(const char *key);              /* does its value name files? */
+bool config_is_channel(const char *key); /* is this option or field a channel template? */
+bool config_is_path(const char *key);    /* does its value name files? */
 /* May a list of one entry be written without brackets? */
 bool config_takes_one(const char *key);
 /* The key most similar to the unknown @name, or NULL. @name is a key, or a variable without

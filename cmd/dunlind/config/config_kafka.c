@@ -383,7 +383,9 @@ static void check_brokers(struct config *c)
                      "kafka.topics: with kafka_topic in namespaces these are %u entries; write at "
                      "most %d, for instance one re:REGEX for several topics",
                      rules, KAFKA_RULES_MAX);
-    if (rules > 0 && c->kafka.brokers.count == 0 && !brokers->refused)
+    if (rules == 0 && c->mqtt.routes.count > 0)
+        at = &(c->mqtt.exports.count > 0 ? &c->mqtt.exports : &c->mqtt.imports)->at[0].named;
+    if (rules + c->mqtt.routes.count > 0 && c->kafka.brokers.count == 0 && !brokers->refused)
         config_fault(c, at,
                      "kafka.brokers: missing, though there are topics; write kafka: {brokers: "
                      "[HOST:PORT]}");
@@ -470,5 +472,6 @@ bool config_kafka(const struct config *c, struct kafka_options *out)
             (struct kafka_setting){k->librdkafka.at[i].name, k->librdkafka.at[i].value};
     add_rules(c, true, out);
     add_rules(c, false, out);
+    if (out->rule_count > 0 && c->mqtt.routes.count > 0) out->max_memory /= 2;
     return out->rule_count > 0;
 }

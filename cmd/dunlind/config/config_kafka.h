@@ -8,8 +8,9 @@
 #include "cmd/dunlind/config/config.h"
 #include "transport/kafka/names.h"
 
-/* What the module is told; false: nothing leads to a topic, so there is no need for it. Borrows
- * from @c, which has been finished without a fault. */
+/* What the module is told; false: no channel leads to a topic. Routes still need the rest of
+ * @out then. Beside routes, the channels get half of kafka.max_memory. Borrows from @c, which has
+ * been finished without a fault. */
 bool config_kafka(const struct config *c, struct kafka_options *out);
 
 /* Part of config_finish(): missing values, and checks of values against each other. */

@@ -168,6 +168,8 @@ static const struct key keys[] = {
     {"mqtt.drop_refused", BOOL, AT(mqtt.drop_refused), 0, 0, NULL, KEY_MQTT, NULL},
     {"mqtt.will_grace", DURATION, AT(mqtt.will_grace_ms), 0, 86400000, NULL, KEY_MQTT, NULL},
     {"mqtt.events_topic", TEXT, AT(mqtt.events_topic), 1, DUN_CHANNEL_MAX, NULL, KEY_MQTT, NULL},
+    {"mqtt.to_kafka", ROUTES, AT(mqtt.exports), 0, ROUTES_MAX, NULL, KEY_MQTT | KEY_KAFKA, NULL},
+    {"mqtt.from_kafka", ROUTES, AT(mqtt.imports), 0, ROUTES_MAX, NULL, KEY_MQTT | KEY_KAFKA, NULL},
     {"mqtt.session_expiry_max", DURATION, AT(mqtt.session_expiry_max_ms), 1000, 1ull << 40, NULL,
      KEY_MQTT, "7d"},
     {"log.level", LEVEL, AT(log_level), 0, 0, NULL, KEY_LIVE, "info"},

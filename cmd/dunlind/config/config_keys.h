@@ -9,8 +9,8 @@
 #include <stdint.h>
 
 /* A WORD is one of several; its value is a uint32_t, the word's place among them. The value of
- * USERS is a struct config_users. */
-enum kind { TEXT, ADDRESS, LIST, MAP, USERS, BOOL, LEVEL, WORD, DURATION, SIZE, COUNT };
+ * USERS is a struct config_users, and that of ROUTES a struct config_routes. */
+enum kind { TEXT, ADDRESS, LIST, MAP, USERS, ROUTES, BOOL, LEVEL, WORD, DURATION, SIZE, COUNT };
 
 enum key_flag {
     KEY_LIVE = 1,   /* a reload applies it; all other keys need a restart */
@@ -58,6 +58,8 @@ enum { CONFIG_HAS_KAFKA = 1 };
 enum { CONFIG_HAS_KAFKA = 0 }; /* its keys are refused, and not printed */
 #endif
 
+/* Returns the key @name, or the one that holds it, or NULL. */
+const struct key *config_find_key(const char *name);
 /* Writes a number in the unit of this key; @out has room for CONFIG_NUMBER_MAX. */
 void config_number_text(const struct key *k, uint64_t v, char *out);
 /* Of a value without pointers. @narrow: it is of a namespace. */

@@ -47,6 +47,16 @@ static void copy_map(struct config_map *to, const struct config_map *from)
     }
 }
 
+static void copy_routes(struct config_routes *to, const struct config_routes *from)
+{
+    *to = *from;
+    for (uint32_t i = 0; i < from->count; i++) {
+        to->at[i].topic = copy_text(from->at[i].topic);
+        to->at[i].filter = copy_text(from->at[i].filter);
+        to->at[i].template = copy_text(from->at[i].template);
+    }
+}
+
 /* @narrow: the value is of a namespace. */
 static void copy_value(const struct key *k, void *to, const void *from, bool narrow)
 {
@@ -57,6 +67,8 @@ static void copy_value(const struct key *k, void *to, const void *from, bool nar
         copy_list(to, from);
     else if (k->kind == MAP)
         copy_map(to, from);
+    else if (k->kind == ROUTES)
+        copy_routes(to, from);
     else if (k->kind == USERS)
         ((struct config_users *)to)->table =
             mqtt_users_ref(((const struct config_users *)from)->table);

@@ -2,6 +2,7 @@
 #include "cmd/dunlind/config/config_mqtt.h"
 
 #include "cmd/dunlind/config/config_option.h"
+#include "cmd/dunlind/config/config_routes.h"
 #include "store/sessions/command.h"
 #include "transport/codec/mqtt.h"
 
@@ -81,6 +82,7 @@ static void finish_namespace(struct config *c, const struct config_source *at)
     } else {
         refuse_options(c, n);
         warn_of_open_tree(c, &c->namespaces[n]);
+        config_finish_routes(c);
         if (option_is_given(c, n, "history_size"))
             config_warn(c, option_source(c, n, "history_size"),
                         "history_size also limits what waits for a persistent session or a share "
@@ -140,6 +142,7 @@ struct mqtt_options config_mqtt(const struct config *c)
     return (struct mqtt_options){.namespace = c->mqtt.namespace,
                                  .users = c->mqtt.users.table,
                                  .events_topic = c->mqtt.events_topic,
+                                 .routes = c->mqtt.routes.count == 0 ? NULL : &c->mqtt.routes,
                                  .require_certificate = c->mqtt.require_certificate,
                                  .narrow_filters = c->mqtt.narrow_filters,
                                  .drop_refused = c->mqtt.drop_refused,

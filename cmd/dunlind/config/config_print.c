@@ -6,6 +6,7 @@
  */
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_routes.h"
 #include "cmd/dunlind/config/config_template.h"
 
 #include "base/assert.h"
@@ -73,7 +74,8 @@ static void print_value(struct dun_buf *out, const struct key *k, const void *at
             print_list(out, at);
         return;
     case WORD: dun_buf_slice(out, config_word(k->zero_word, *(const uint32_t *)at)); return;
-    case MAP:          /* on lines of its own */
+    case MAP:
+    case ROUTES:       /* on lines of its own */
     case USERS: break; /* never shown */
     case BOOL: dun_buf_str(out, *(const bool *)at ? "true" : "false"); return;
     case LEVEL: dun_buf_str(out, dun_log_level_name(*(const enum dun_log_level *)at)); return;
@@ -136,6 +138,27 @@ static void print_named(struct dun_buf *out, const struct key *k, const char *na
     }
 }
 
+/* Only the fields that were given are printed, since `expiry` has no value that means none. */
+static void print_routes(struct dun_buf *out, const struct key *list,
+                         const struct config_routes *routes)
+{
+    const struct key_table fields = config_routes_fields(list);
+    dun_buf_printf(out, "  %s:\n", strchr(list->name, '.') + 1);
+    for (const struct config_route *r = routes->at; r < routes->at + routes->count; r++) {
+        dun_buf_str(out, "    - name: ");
+        print_text(out, r->name);
+        dun_buf_byte(out, '\n');
+        for (uint32_t i = 0; i < fields.count; i++) {
+            const struct key *k = &fields.at[i];
+            size_t from = out->len;
+            if (r->sources[i].from.len == 0) continue;
+            dun_buf_str(out, "      ");
+            print_named(out, k, k->name, (const char *)r + k->offset, false);
+            print_source(out, from, &r->sources[i]);
+        }
+    }
+}
+
 static bool is_from_file(const struct config *c, const struct key *k)
 {
     return k->kind == TEXT && (k->flags & KEY_SECRET) != 0 && k[1].kind == TEXT &&
@@ -149,6 +172,11 @@ static void print_key(const struct config *c, struct dun_buf *out, uint32_t i, c
     const struct key *k = &config_keys.at[i];
     const void *at = (const char *)c + k->offset;
     size_t from = out->len;
+    if (config_is_kafka(k) && !CONFIG_HAS_KAFKA) return;
+    if (k->kind == ROUTES && ((const struct config_routes *)at)->count != 0) {
+        print_routes(out, k, at);
+        return;
+    }
     if (k->kind == MAP) {
         print_map(out, k, at);
         return;
@@ -158,7 +186,7 @@ static void print_key(const struct config *c, struct dun_buf *out, uint32_t i, c
         dun_buf_printf(out, "# %s: from the file below", name);
     else if (at == &c->voters && c->voters_wanted != 0)
         dun_buf_printf(out, "%s: %u", name, c->voters_wanted);
-    else if ((at == &c->voters && c->voters.count == 0) ||
+    else if ((at == &c->voters && c->voters.count == 0) || k->kind == ROUTES ||
              (k->kind == USERS && c->sources[i].from.len == 0) ||
              ((k->flags & KEY_MQTT) != 0 && c->mqtt.namespace == NULL))
         dun_buf_printf(out, "# %s: not set", name);

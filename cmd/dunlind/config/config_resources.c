@@ -44,13 +44,14 @@ bool resources_memory_short(const struct config *c, struct dun_cgroup_limits ava
                             struct dun_buf *out)
 {
     struct kafka_options options;
-    bool kafka = config_kafka(c, &options);
+    bool channels = config_kafka(c, &options), kafka = channels || c->mqtt.routes.count > 0;
     uint64_t workers = resources_workers(c, available);
     bool by_cache = c->edge_cache_memory > c->max_memory;
     uint64_t messages = by_cache ? c->edge_cache_memory : c->max_memory;
     /* The allocator needs room around stored messages. */
     uint64_t need = ((PROCESS_MIB + WORKER_MIB * workers) << 20) + messages * 5 / 4 +
-                    (kafka ? c->kafka.history_memory * 3 / 2 + c->kafka.max_memory : 0);
+                    (channels ? c->kafka.history_memory * 3 / 2 : 0) +
+                    (kafka ? c->kafka.max_memory : 0);
     if (need <= available.memory_bytes) return false;
     dun_buf_printf(out,
                    "why=\"under full load this peer takes up to %" PRIu64
@@ -58,10 +59,8 @@ bool resources_memory_short(const struct config *c, struct dun_cgroup_limits ava
                    "or kills it\" remedy=\"raise the limit, or lower",
                    need >> 20, available.memory_bytes >> 20);
     name_budget(out, " ", by_cache ? "edge.cache_memory" : "store.max_memory", messages);
-    if (kafka) {
-        name_budget(out, ", ", "kafka.history_memory", c->kafka.history_memory);
-        name_budget(out, ", ", "kafka.max_memory", c->kafka.max_memory);
-    }
+    if (channels) name_budget(out, ", ", "kafka.history_memory", c->kafka.history_memory);
+    if (kafka) name_budget(out, ", ", "kafka.max_memory", c->kafka.max_memory);
     if (workers > 1) dun_buf_printf(out, ", workers (%" PRIu64 ")", workers);
     dun_buf_byte(out, '"');
     return true;

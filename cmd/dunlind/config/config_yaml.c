@@ -4,6 +4,7 @@
  * (1) It descends no deeper than the keys do, so a document with cycles does no harm. */
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_routes.h"
 #include "cmd/dunlind/config/config_template.h"
 #include "cmd/dunlind/config/config_users.h"
 #include "cmd/dunlind/config/config_voters.h"
@@ -135,8 +136,7 @@ static char *expanded(const struct file *f, const char *key, const yaml_node_t *
                      key);
         return NULL;
     }
-    struct template_expansion x = {.variables = f->variables,
-                                   .channel = config_option_is_channel(key)};
+    struct template_expansion x = {.variables = f->variables, .channel = config_is_channel(key)};
     char *text = NULL;
     if (template_expand(&x, text_of(n)) == DUN_OK) {
         text = dun_strdup((const char *)x.text.data);
@@ -357,6 +357,52 @@ static void take_users(const struct file *f, const yaml_node_t *map, struct conf
     }
 }
 
+/* ---- the routes of MQTT ---- */
+
+static void take_route(const struct file *f, const struct key *list, const yaml_node_t *n)
+{
+    const yaml_node_t *named = n->type == YAML_MAPPING_NODE ? value_of(f, n, "name") : NULL;
+    struct config_source at = source_of(f, named == NULL ? n : named);
+    uint32_t faults = f->c->fault_count;
+    if (named == NULL) {
+        config_fault(f->c, &at,
+                     "%s: an entry without a name; write \"- name: WORD\" and the fields below it",
+                     list->name);
+        return;
+    }
+    char *name = one_value(f, "name", named, &at);
+    struct config_route *r =
+        name == NULL ? NULL : config_routes_add(f->c, list, dun_slice_str(name), &at);
+    free_text(name);
+    if (r == NULL) return;
+    for (const yaml_node_pair_t *p = n->data.mapping.pairs.start;
+         p < n->data.mapping.pairs.top && !config_is_full(f->c); p++) {
+        const char *field = key_of(f, n, p);
+        char key[KEY_TEXT_MAX];
+        at = source_of(f, yaml_document_get_node(f->doc, p->key));
+        if (field == NULL || strcmp(field, "name") == 0 ||
+            config_routes_field(f->c, list, field, &at) == NULL)
+            continue;
+        (void)snprintf(key, sizeof key, "%s.%s.%s", list->name, r->name, field);
+        take_value(f, NULL, key, yaml_document_get_node(f->doc, p->value), at);
+    }
+    r->named.refused = f->c->fault_count != faults;
+}
+
+static void take_routes(const struct file *f, const char *key, const yaml_node_t *n,
+                        struct config_source at)
+{
+    if (!CONFIG_HAS_KAFKA)
+        config_set(f->c, key, "", at); /* which says so */
+    else if (n->type == YAML_SEQUENCE_NODE)
+        for (const yaml_node_item_t *i = n->data.sequence.items.start;
+             i < n->data.sequence.items.top && !config_is_full(f->c); i++)
+            take_route(f, config_find_key(key), yaml_document_get_node(f->doc, *i));
+    else if (!is_nothing(n)) /* all of it may be commented out */
+        config_fault(f->c, &at, "%s: is a list; write \"- name: WORD\" and the fields below it",
+                     key);
+}
+
 /* ---- keys ---- */
 
 static void take_keys(const struct file *f, const char *section, const yaml_node_t *map);
@@ -444,6 +490,8 @@ static void take_keys(const struct file *f, const char *section, const yaml_node
             take_namespaces(f, n, at);
         else if (form != CONFIG_NOTHING && strcmp(key, CONFIG_USERS_KEY) == 0)
             take_users(f, n, at);
+        else if (form == CONFIG_ROUTES)
+            take_routes(f, key, n, at);
         else if (form == CONFIG_MAP || form == CONFIG_SECTION)
             take_section(f, key, n, at);
         else if (form == CONFIG_LIST)

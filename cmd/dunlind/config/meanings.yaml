@@ -439,6 +439,31 @@
   default: '`7d`'
   meaning: >-
     The longest time for which a session outlives its connection. A persistent session of MQTT 3.1.1 lasts this long.
+- key: mqtt.to_kafka
+  meaning: >-
+    The routes that export messages to Kafka, such as `[{name: gps, filter: cars/+/gps, topic: gps}]`.
+- key: mqtt.from_kafka
+  meaning: >-
+    The routes that import records from Kafka, such as `[{name: commands, topic: commands, to: "cars/{key}/command"}]`.
+
+- |
+  ### Fields of a route
+
+  Routes need `kafka.brokers`, and a change needs a restart. Both lists together have at most 16. To set one field, use
+  `--set mqtt.to_kafka.NAME.FIELD=VALUE` or `DUNLIN_MQTT_TO_KAFKA_NAME_FIELD`. A variable reaches only names without
+  capitals and `-`. In `key` and `to`, write `{{` and `}}` for braces.
+
+  | field | list | default | meaning |
+  |---|---|---|---|
+  | `name` | both | required | Identifies the route's saved position. It has 1 to 32 letters, digits, `-` and `_`, and is unique across both lists. |
+  | `topic` | both | required | The name of one topic of Kafka. |
+  | `filter` | `to_kafka` | required | The MQTT filter of the messages to export, without the namespace. |
+  | `key` | `to_kafka` | the MQTT topic | The record's key, as a template with `{level:N}`, `{topic}`, `{user}` and `{client}`. The first level is 1. |
+  | `direct` | `to_kafka` | `false` | A device's own peer sends its publishes to Kafka, and MQTT subscribers do not get them. The filter must match neither another route's topics nor `mqtt.events_topic`. |
+  | `to` | `from_kafka` | required | The MQTT topic, as a template with `{key}`, `{topic}` and `{header:NAME}`. It must begin with a fixed level, and must not reach `mqtt.events_topic`. |
+  | `expiry` | `from_kafka` | | How long after the record's timestamp the message expires, at least `1s`. |
+  | `retain` | `from_kafka` | `false` | Records become retained messages, and tombstones delete them. |
+  | `start` | `from_kafka` | `newest` | Where a new route begins to read: `newest` or `oldest`. |
 
 - |
   ## Namespaces
@@ -618,7 +643,9 @@
     Makes a topic's id part of its [epochs](../build/kafka.md#topic-ids), if librdkafka can ask for the id. In the
     tarball and the image, the default is `false`.
 - key: kafka.max_memory
-  meaning: The memory for buffering records that the peer reads from or writes to Kafka, at least `16MiB`.
+  meaning: >-
+    The memory for buffering records that the peer reads from or writes to Kafka, at least `16MiB`. If there are both
+    Kafka channels and routes of MQTT, each get half.
 - key: kafka.history_memory
   meaning: The [memory for the history](../build/kafka.md#memory) of Kafka channels, in addition to `store.max_memory`.
 

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "cmd/dunlind/config/config_check.h"
 #include "cmd/dunlind/config/config_merge.h"
+#include "cmd/dunlind/config/config_routes.h"
 #include "transport/protocol/mqtt/users.h"
 
 #include <string.h>
@@ -47,9 +48,25 @@ static bool same_value(const struct key *k, const void *x, const void *y, bool n
     return memcmp(x, y, config_size_of(k, narrow)) == 0;
 }
 
+static bool same_routes(const struct key *list, const struct config_routes *a,
+                        const struct config_routes *b)
+{
+    const struct key_table fields = config_routes_fields(list);
+    for (uint32_t i = 0; i < a->count; i++) { /* their order does not matter */
+        uint32_t place = config_routes_place(b, dun_slice_str(a->at[i].name));
+        if (place == b->count) return false;
+        for (const struct key *k = fields.at; k < fields.at + fields.count; k++)
+            if (!same_value(k, (const char *)&a->at[i] + k->offset,
+                            (const char *)&b->at[place] + k->offset, false))
+                return false;
+    }
+    return a->count == b->count;
+}
+
 static bool same_key(const struct key *k, const struct config *a, const struct config *b)
 {
-    return same_value(k, (const char *)a + k->offset, (const char *)b + k->offset, false);
+    const void *x = (const char *)a + k->offset, *y = (const char *)b + k->offset;
+    return k->kind == ROUTES ? same_routes(k, x, y) : same_value(k, x, y, false);
 }
 
 static bool same_key_file(const struct config *a, const struct config *b)

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_routes.h"
 #include "cmd/dunlind/config/meanings.h"
 #include "transport/codec/json_obj.h"
 
@@ -217,6 +218,7 @@ static void write_form(struct json_obj *o, const struct key *k)
     case LIST: write_list(o, k); return;
     case MAP: write_map(o, k); return;
     case USERS: write_users(o); return;
+    case ROUTES: break; /* see write_routes() */
     case BOOL: write_reference(o, "Bool", ""); return;
     case LEVEL: write_words(o, "error, warning, info, debug", ", warn", NULL); return;
     case WORD: write_words(o, k->zero_word, "", NULL); return;
@@ -225,6 +227,32 @@ static void write_form(struct json_obj *o, const struct key *k)
     case COUNT: write_number(o, k); return;
     }
     DUN_UNREACHABLE();
+}
+
+static struct json_obj begin_properties(struct json_obj *o, const char *types)
+{
+    write_array(o, "type", types);
+    json_obj_bool_always(o, "additionalProperties", false);
+    return json_obj_object(o, "properties");
+}
+
+/* Only the name is required, because variables may give the other fields. */
+static void write_routes(struct json_obj *o, const struct key *list)
+{
+    const struct key_table fields = config_routes_fields(list);
+    write_array(o, "type", "array, null");
+    json_obj_u64(o, "maxItems", list->max);
+    struct json_obj entry = json_obj_object(o, "items");
+    write_array(&entry, "required", "name");
+    struct json_obj properties = begin_properties(&entry, "object");
+    write_raw(&properties, "name", "{\"allOf\":[{\"$ref\":\"#/definitions/Value\"}]}");
+    for (uint32_t i = 0; i < fields.count; i++) {
+        struct json_obj field = json_obj_object(&properties, fields.at[i].name);
+        write_form(&field, &fields.at[i]);
+        json_obj_end(&field);
+    }
+    json_obj_end(&properties);
+    json_obj_end(&entry);
 }
 
 /* ---- what an editor shows of a key ---- */
@@ -299,19 +327,15 @@ static void write_key(struct json_obj *o, const struct key *k, struct meaning m)
     json_obj_text(o, "description", dun_buf_view(&text));
     if (m.derived_default == NULL) write_default(o, k);
     json_obj_bool(o, "writeOnly", (k->flags & (KEY_SECRET | KEY_PASSWORDS)) != 0);
-    write_form(o, k);
+    if (k->kind == ROUTES)
+        write_routes(o, k);
+    else
+        write_form(o, k);
     dun_buf_deinit(&text);
     dun_buf_deinit(&range);
 }
 
 /* ---- sections ---- */
-
-static struct json_obj begin_properties(struct json_obj *o, const char *types)
-{
-    write_array(o, "type", types);
-    json_obj_bool_always(o, "additionalProperties", false);
-    return json_obj_object(o, "properties");
-}
 
 /* Is @k the first key whose name begins with these @len bytes? */
 static bool opens_section(const struct key *k, size_t len)

@@ -88,6 +88,17 @@ story('the schema and dunlind agree on each kind of value', async () => {
   };
   for (const [value, valid] of Object.entries(users))
     assertAgreement(`namespaces: [{name: "@m"}]\nmqtt: {namespace: "@m", users: ${value}}`, valid);
+  const routes = {
+    'to_kafka: [], from_kafka: ': true,
+    'to_kafka: [{name: 1, filter: a/+, topic: "${WORD}", key: "{level:2}", direct: yes}]': true,
+    'from_kafka: [{name: a, topic: b, to: "c/{key}", expiry: 1d, retain: true, start: oldest}]': true,
+    'to_kafka: {a: {filter: a, topic: b}}': false,
+    'to_kafka: [{filter: a, topic: b}]': false,
+    'to_kafka: [{name: a, filter: a, topic: b, retain: true}]': false,
+    'from_kafka: [{name: a, topic: b, to: c, start: first}]': false,
+  };
+  for (const [keys, valid] of Object.entries(schema.properties.kafka ? routes : {}))
+    assertAgreement(`kafka: {brokers: ["127.0.0.1:1"]}\nnamespaces: [{name: "@m"}]\nmqtt: {namespace: "@m", ${keys}}`, valid);
   for (const [value, valid] of Object.entries({ off: true, No: true, SLOW: true, '50ms': true, 0: true, on: false, 50: false }))
     assertAgreement(`namespaces: [{name: a, last_value: true, conflation: ${value}}]`, valid);
 });

@@ -72,6 +72,8 @@ static void set_mark(const struct key *k, void *at, uint8_t mark, bool narrow)
         *(struct config_list *)at = (struct config_list){1, {dun_strdup(text)}};
     else if (k->kind == MAP)
         *(struct config_map *)at = (struct config_map){1, {{.name = dun_strdup(text)}}};
+    else if (k->kind == ROUTES)
+        *(struct config_routes *)at = (struct config_routes){.count = mark};
     else if (k->kind == USERS)
         ((struct config_users *)at)->table = mark == 0 ? NULL : mqtt_users_create();
     else
@@ -83,6 +85,7 @@ static int mark_of(const struct key *k, const void *at)
     if (k->kind == TEXT || k->kind == ADDRESS) return **(char *const *)at - '0';
     if (k->kind == LIST) return ((const struct config_list *)at)->at[0][0] - '0';
     if (k->kind == MAP) return ((const struct config_map *)at)->at[0].name[0] - '0';
+    if (k->kind == ROUTES) return (int)((const struct config_routes *)at)->count;
     if (k->kind == USERS) return ((const struct config_users *)at)->table != NULL;
     return *(const uint8_t *)at;
 }
