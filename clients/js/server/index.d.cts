@@ -61,7 +61,7 @@ export interface Requests {
 export interface Results {
   publish: Position;
   broadcast: { responses: { result: Position }[] };
-  history: { publications: Publication[]; more?: boolean; epoch: string; offset: number };
+  history: { publications: Publication[]; more?: boolean; gap?: boolean; epoch: string; offset: number };
   history_remove: Record<string, never>;
   values: { values: LastValue[]; cursor?: string; warning?: string };
   values_remove: { channels: string[]; cursor?: string; warning?: string };

@@ -124,6 +124,7 @@ class Publication(Message):
 class History(TypedDict):
     publications: list[Publication]
     more: NotRequired[bool]
+    gap: NotRequired[bool]
     epoch: str
     offset: int
 

@@ -287,6 +287,26 @@ story('without a majority, both edges serve old and new clients from Kafka', asy
   for (const peer of cluster.all) await kafkaIsOk(peer);
 });
 
+story('history reads from Kafka what other keys have pushed out of memory', async () => {
+  await produce(bulk, 'pushed', numbers(1, 4));
+  await kafka.produce(bulk, numbers(1, 40).map((n) => ({ key: `k${n}`, value: JSON.stringify('x'.repeat(40_000)) })));
+  await produce(bulk, 'pushed', [5]);
+  const channel = 'bulk:pushed';
+  for (const peer of [voters[0], ...edges]) {
+    const read = (fields) => call(peer, 'history', { channel, ...fields });
+    await until(`${peer.name} has the last record`, SOON, async () => (await read({ limit: 1, reverse: true })).publications?.[0]?.data.n === 5);
+    const { epoch } = await read({});
+    for (const [fields, expected] of [
+      [{ limit: 10, since: { epoch, offset: 0 } }, numbers(1, 5)],
+      [{ limit: 2 }, [1, 2]],
+      [{ limit: 3, reverse: true }, [5, 4, 3]],
+    ]) {
+      const { publications, more, gap } = await read(fields);
+      assert.deepEqual([publications.map((pub) => pub.data.n), more, gap], [expected, undefined, undefined], peer.name);
+    }
+  }
+});
+
 story('an edge that is promoted begins to read, and its clients miss nothing', async () => {
   const listeners = await listenAtEdges('prices:promoted');
   let sent = 0;

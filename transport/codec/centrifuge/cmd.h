@@ -141,6 +141,7 @@ struct cmd_history_result {
     struct dun_slice epoch;
     uint64_t offset;
     bool more; /* ours: there is more of what was asked for */
+    bool gap;  /* ours: older messages that were asked for may be missing */
 };
 
 /* The reply to a command: an error, or the result of its type. */

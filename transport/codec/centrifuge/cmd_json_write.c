@@ -145,6 +145,7 @@ void cmd_json_write_history(struct dun_buf *b, const struct cmd_history_result *
     json_obj_text_always(&o, "epoch", r->epoch);
     json_obj_u64_always(&o, "offset", r->offset);
     json_obj_bool(&o, "more", r->more);
+    json_obj_bool(&o, "gap", r->gap);
     json_obj_end(&o);
 }
 

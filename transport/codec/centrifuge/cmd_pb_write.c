@@ -183,6 +183,7 @@ static void write_history(struct dun_buf *b, const struct cmd_history_result *r)
     pb_write_bytes(b, 2, r->epoch);
     pb_write_u64(b, 3, r->offset);
     pb_write_bool(b, 100, r->more);
+    pb_write_bool(b, 101, r->gap);
 }
 
 /* Of refresh, `client` and `version` come first. */

@@ -10,7 +10,9 @@
  *     channel, because the reply must include those publishes.
  * (4) If part of the reply is not in memory, all pages are fetched from the edge's voter.
  * (5) In a tree, a last value may have left the log, and newer messages too. No cursor may read it
- *     there, so it is fetched apart, and becomes the reply's oldest message. */
+ *     there, so it is fetched apart, and becomes the reply's oldest message.
+ * (6) A feed's seqs skip, so a client cannot see what a reply lacks. Messages that were evicted for
+ *     lack of memory are fetched from the feed afterwards, and any other loss sets `gap`. */
 #include "transport/hub/log/history.h"
 
 #include "base/alloc.h"
@@ -19,8 +21,10 @@
 #include "transport/hub/log/log.h"
 
 enum {
-    PUBLICATION_BYTES = 96, /* estimated overhead of encoding one publication */
-    REPLY_BYTES = 128       /* the size of a reply without publications */
+    PUBLICATION_BYTES = 96,   /* estimated overhead of encoding one publication */
+    REPLY_BYTES = 128,        /* the size of a reply without publications */
+    REFILL_BYTES = 256 << 10, /* of one step of a refill */
+    REFILL_MS = 1500 /* no step of a refill begins later, because clients wait for only 5 s */
 };
 
 struct reading {
@@ -42,7 +46,13 @@ struct reading {
     bool capped;   /* `max` allows fewer messages than requested, so a full reply sets got.more */
     size_t bytes;  /* the size of the reply so far */
     uint32_t cap;  /* the capacity of got.msgs */
-    char text[];   /* the channel and the epoch that `q` points to */
+    bool evicted;  /* the message at `gone` has left the log for lack of memory */
+    struct {
+        uint64_t after; /* the next step begins after this seq */
+        uint64_t until_ms;
+        uint32_t held; /* how many of the reply's messages have come from the log */
+    } refill;
+    char text[]; /* the channel and the epoch that `q` points to */
 };
 
 static void drop_messages(struct waiter *w)
@@ -72,6 +82,12 @@ static uint32_t limit_of(const struct reading *r)
     return r->q.limit < 0 || (uint32_t)r->q.limit > r->max ? r->max : (uint32_t)r->q.limit;
 }
 
+/* Returns the seq after which the requested messages begin. */
+static uint64_t after_of(const struct history_query *q)
+{
+    return q->has_since && !q->reverse ? q->since_seq : 0;
+}
+
 static void begin(struct reading *r, const struct store_position *pos)
 {
     const struct history_query *q = &r->q;
@@ -88,7 +104,10 @@ static void begin(struct reading *r, const struct store_position *pos)
     if (r->left > limit) r->left = limit;
     r->got.epoch = pos->epoch;
     r->got.top = pos->seq;
+    r->evicted = pos->evicted;
     r->started = true;
+    r->refill.after = after_of(q);
+    if (pos->moved_seq > r->refill.after + 1) r->refill.after = pos->moved_seq - 1;
 }
 
 static size_t bytes_max_of(const struct history_query *q)
@@ -101,17 +120,55 @@ static size_t bytes_of(const struct store_msg *m)
     return PUBLICATION_BYTES + store_msg_payload_bytes(m);
 }
 
-static void insert_message(struct reading *r, uint32_t index, struct store_msg *m)
+/* Opens @count places at @index, which the caller must fill. */
+static void make_room(struct reading *r, uint32_t index, uint32_t count)
 {
     struct history *o = &r->got;
-    if (o->count == r->cap) {
-        r->cap = r->cap == 0 ? HUB_PUMP_MAX : 2 * r->cap;
+    if (o->count + count >= r->cap) {
+        r->cap = 2 * (o->count + count) + HUB_PUMP_MAX;
         o->msgs = dun_realloc(o->msgs, r->cap * sizeof(struct store_msg *));
     }
-    for (uint32_t i = o->count++; i > index; i--)
-        o->msgs[i] = o->msgs[i - 1];
-    o->msgs[index] = m;
+    memmove(o->msgs + index + count, o->msgs + index,
+            (o->count - index) * sizeof(struct store_msg *));
+    o->count += count;
+}
+
+static void insert_message(struct reading *r, uint32_t index, struct store_msg *m)
+{
+    make_room(r, index, 1);
+    r->got.msgs[index] = m;
     r->bytes += bytes_of(m);
+}
+
+static void remove_messages(struct reading *r, uint32_t index, uint32_t count)
+{
+    struct history *o = &r->got;
+    for (uint32_t i = index; i < index + count; i++) {
+        r->bytes -= bytes_of(o->msgs[i]);
+        store_msg_unref(o->msgs[i]);
+    }
+    o->count -= count;
+    memmove(o->msgs + index, o->msgs + index + count,
+            (o->count - index) * sizeof(struct store_msg *));
+}
+
+/* Drops the last messages until the reply is within its limits. Returns how many. */
+static uint32_t cut_reply(struct reading *r)
+{
+    struct history *o = &r->got;
+    uint32_t before = o->count;
+    while (o->count > limit_of(r) ||
+           (o->count > 1 && REPLY_BYTES + r->bytes > bytes_max_of(&r->q))) {
+        remove_messages(r, o->count - 1, 1);
+        o->more = o->count != (uint32_t)r->q.limit;
+    }
+    return before - o->count;
+}
+
+static bool is_shown(const struct reading *r, const struct store_msg *m)
+{
+    return !log_is_hole(m) &&
+           !(store_msg_deletes(m) && hub_namespace_hides(hub_ns(r->s->hub, r->q.channel), m));
 }
 
 /* Consumes the caller's reference to @m. Returns false if @m does not fit into the reply. */
@@ -119,8 +176,7 @@ static bool take_message(struct reading *r, struct store_msg *m)
 {
     struct history *o = &r->got;
     /* The placeholder of an undeliverable message is skipped, and no gap is reported. */
-    if (log_is_hole(m) ||
-        (store_msg_deletes(m) && hub_namespace_hides(hub_ns(r->s->hub, r->q.channel), m))) {
+    if (!is_shown(r, m)) {
         r->at = r->q.reverse ? m->seq - 1 : m->seq;
         store_msg_unref(m);
         return true;
@@ -143,7 +199,10 @@ static bool take_page(struct reading *r, const struct log_page *page)
     bool reverse = r->q.reverse;
     r->got.more = pos->epoch != r->got.epoch || (!reverse && r->at + 1 < pos->first_seq);
     if (r->got.more) return false;
-    if (reverse && r->left > 0) r->gone = r->at < pos->first_seq ? r->at : pos->first_seq - 1;
+    if (reverse && r->left > 0) {
+        r->gone = r->at < pos->first_seq ? r->at : pos->first_seq - 1;
+        r->evicted = pos->evicted;
+    }
     for (uint32_t i = 0; i < page->count && r->left > 0; i++)
         if (!take_message(r, store_msg_ref(page->msgs[reverse ? page->count - 1 - i : i])))
             return false;
@@ -199,6 +258,111 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
     return *e == DUN_OK ? LOG_HELD : LOG_RETRY;
 }
 
+/* ---- a feed's evicted messages ---- */
+
+static void on_refill(struct waiter *w, bool ok, const struct log_page *page);
+
+/* A feed can be read only forwards, so a reverse read needs all steps before it can use any. */
+static void end_refill_early(struct reading *r, bool too_far)
+{
+    struct history *o = &r->got;
+    uint32_t older = o->count - r->refill.held;
+    bool reverse = r->q.reverse;
+    uint32_t kept = reverse ? r->refill.held : older;
+    /* A retry would get no further, so an error would hide the log's messages for good. */
+    bool gives_up = too_far && (reverse || (older == 0 && after_of(&r->q) == 0));
+    if (gives_up) kept = r->refill.held;
+    if (kept < o->count) remove_messages(r, kept, o->count - kept);
+    o->gap = o->gap || gives_up;
+    o->more = !gives_up || (o->more && !reverse);
+    finish(r, gives_up || kept > 0 ? DUN_OK : DUN_E_IO);
+}
+
+static void ask_refill(struct reading *r)
+{
+    struct log_range range = {.epoch = r->got.epoch,
+                              .after = r->refill.after,
+                              .last = r->gone,
+                              .count_max = EDGE_PAGE_COUNT_MAX,
+                              .bytes_max = REFILL_BYTES,
+                              .from_source = true};
+    r->waiter.done = on_refill;
+    if (hub_log_fetch(r->s->hub, r->s, &r->waiter, &r->log, r->q.channel, &range) != DUN_OK)
+        end_refill_early(r, false);
+}
+
+/* Puts the messages of @page between the log's and those of earlier steps. */
+static void take_refill(struct reading *r, const struct log_page *page)
+{
+    struct history *o = &r->got;
+    const struct hub *h = r->s->hub;
+    const struct store_namespace *kept = &hub_ns(h, r->q.channel)->store;
+    bool reverse = r->q.reverse;
+    uint32_t first = 0, count = 0;
+    o->gap = o->gap || page->position.first_seq > r->refill.after + 1;
+    /* As in the log, a message does not expire before an earlier one. */
+    while (o->count == r->refill.held && first < page->count &&
+           page->msgs[first]->time_ms + kept->history_ttl_ms <= h->wall_ms)
+        first++;
+    if (first > 0) o->gap = r->q.has_since && !reverse;
+    for (uint32_t i = first; i < page->count; i++)
+        count += is_shown(r, page->msgs[i]);
+    uint32_t index = reverse ? r->refill.held : o->count - r->refill.held;
+    make_room(r, index, count);
+    for (uint32_t i = first; i < page->count; i++) {
+        if (!is_shown(r, page->msgs[i])) continue;
+        o->msgs[reverse ? index + --count : index++] = store_msg_ref(page->msgs[i]);
+        r->bytes += bytes_of(page->msgs[i]);
+    }
+    /* A reply that is the whole history is the same as if memory had sufficed. */
+    if (!r->q.has_since && limit_of(r) >= kept->history_size && o->count > kept->history_size) {
+        remove_messages(r, reverse ? kept->history_size : 0, o->count - kept->history_size);
+        o->gap = false;
+    }
+}
+
+static void on_refill(struct waiter *w, bool ok, const struct log_page *page)
+{
+    struct reading *r = DUN_CONTAINER(w, struct reading, waiter);
+    struct history *o = &r->got;
+    if (!ok || r->s->phase != SESSION_OPEN || page->position.epoch != o->epoch ||
+        page->position.seq <= r->refill.after) {
+        end_refill_early(r, false);
+        return;
+    }
+    take_refill(r, page);
+    r->refill.after = page->position.seq;
+    uint32_t cut = cut_reply(r);
+    bool full = !r->q.reverse && cut > r->refill.held;
+    if (r->q.reverse && cut > 0) o->gap = false; /* what is lost lies beyond this reply */
+    if (!r->q.reverse && !full) r->refill.held -= cut;
+    if (full || r->refill.after >= r->gone)
+        finish(r, DUN_OK);
+    else if (r->s->hub->now_ms >= r->refill.until_ms)
+        end_refill_early(r, true);
+    else
+        ask_refill(r);
+}
+
+/* The log has been read, and lacks requested messages up to r->gone. */
+static void finish_with_refill(struct reading *r)
+{
+    const struct hub *h = r->s->hub;
+    const struct hub_namespace *ns = hub_ns(h, r->q.channel);
+    bool promised = r->evicted && r->refill.after < r->gone && ns != NULL &&
+                    r->got.count < ns->store.history_size;
+    /* With `latest`, an older record may be a value that has been replaced or deleted since. */
+    bool refills = promised && !ns->latest && hub_log_has_history(h, ns, r->q.channel);
+    bool resumes = r->q.has_since && !r->q.reverse;
+    r->got.gap = refills ? resumes && r->refill.after > r->q.since_seq : resumes || promised;
+    r->refill.held = r->got.count;
+    r->refill.until_ms = h->now_ms + REFILL_MS;
+    if (refills)
+        ask_refill(r);
+    else
+        finish(r, DUN_OK);
+}
+
 /* ---- a tree's last value ---- */
 
 static void try_reading(struct waiter *w, bool synced, const struct log_page *page);
@@ -207,13 +371,7 @@ static void add_value(struct reading *r, struct store_msg *value)
 {
     struct history *o = &r->got;
     insert_message(r, r->q.reverse ? o->count : 0, store_msg_ref(value));
-    while (o->count > limit_of(r) ||
-           (o->count > 1 && REPLY_BYTES + r->bytes > bytes_max_of(&r->q))) {
-        struct store_msg *m = o->msgs[--o->count];
-        r->bytes -= bytes_of(m);
-        store_msg_unref(m);
-        o->more = o->count != (uint32_t)r->q.limit;
-    }
+    cut_reply(r);
 }
 
 static void on_value(struct waiter *w, bool ok, const struct log_page *page)
@@ -233,11 +391,11 @@ static void on_value(struct waiter *w, bool ok, const struct log_page *page)
 }
 
 /* The log has been read, with the result @e. */
-static void finish_with_value(struct reading *r, dun_err e)
+static void finish_with_older(struct reading *r, dun_err e)
 {
     const struct history_query *q = &r->q;
     struct log_range range = {.epoch = r->got.epoch,
-                              .after = q->has_since && !q->reverse ? q->since_seq : 0,
+                              .after = after_of(q),
                               .last = r->gone,
                               .count_max = 1,
                               .bytes_max = 1, /* a page has one message in any case */
@@ -246,8 +404,12 @@ static void finish_with_value(struct reading *r, dun_err e)
                               .after_name = dun_slice("", 0)};
     bool full =
         q->limit == 0 || (q->reverse && (r->got.more || r->got.count == (uint32_t)q->limit));
-    if (e == DUN_OK && r->started && !full && range.after < range.last &&
-        pattern_in_tree(q->channel)) {
+    bool lacks = e == DUN_OK && r->started && !full && range.after < range.last;
+    if (lacks && r->log.source->fed) {
+        finish_with_refill(r);
+        return;
+    }
+    if (lacks && pattern_in_tree(q->channel)) {
         r->waiter.done = on_value;
         e = hub_log_fetch(r->s->hub, r->s, &r->waiter, &r->log, q->channel, &range);
         if (e == DUN_OK) return;
@@ -278,7 +440,7 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
         if (!r->got.more) e = fetch_page(r);
         if (!r->got.more && e == DUN_OK) return;
     }
-    finish_with_value(r, e);
+    finish_with_older(r, e);
 }
 
 /* Returns LOG_FETCH_FIRST if the pages must come from the upstream, and otherwise the result of
@@ -308,6 +470,8 @@ static enum log_verdict read_memory(struct reading *r, bool synced, dun_err *e)
         page.count = r->started && r->left > 0 ? source->ops->read(source, &q, &range, msgs) : 0;
         h->ops.log_unlock(h->ops.ctx, q.group);
         if (!r->started) return verdict;
+        /* What this peer has never read was older than history_ttl when it began. */
+        if (r->refill.after < span.read_from) r->refill.after = span.read_from;
         page.position = span.pos;
         more = take_page(r, &page);
         while (page.count > 0)
@@ -334,7 +498,7 @@ static void try_reading(struct waiter *w, bool synced, const struct log_page *pa
     if (waits && e == DUN_OK)
         r->waited = true;
     else
-        finish_with_value(r, waits && r->waited ? DUN_E_STALE : e);
+        finish_with_older(r, waits && r->waited ? DUN_E_STALE : e);
 }
 
 void history_ask(struct session *s, uint32_t id, const struct history_query *q, uint32_t max,

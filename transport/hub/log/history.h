@@ -20,11 +20,12 @@ struct history {
     uint32_t count;
     uint64_t epoch, top;
     bool more; /* it ends before all that was asked for: ask again from its last message */
+    bool gap;  /* in a feed: requested messages that are older than these may be missing */
 };
 
 /* DUN_OK: @got is the answer, borrowed. Errors: DUN_E_GONE the position is of another epoch;
  * DUN_E_MALFORMED; else temporary: this peer cannot tell, another one may. Of these, DUN_E_STALE:
- * no read barrier came in time; DUN_E_IO: the source of the channel has not been read. */
+ * no read barrier came in time; DUN_E_IO: the source of the channel cannot be read now. */
 typedef void (*history_answer_fn)(struct session *s, uint32_t id, dun_err e,
                                   const struct history *got);
 /* Reads up to @max publications, so that the reply fits into q->bytes_max, but at

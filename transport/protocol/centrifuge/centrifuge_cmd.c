@@ -407,7 +407,8 @@ static void write_history(struct session *s, uint32_t id, const struct history *
                                    .publication_count = got->count,
                                    .epoch = dun_slice_str(epoch),
                                    .offset = got->top,
-                                   .more = got->more};
+                                   .more = got->more,
+                                   .gap = got->gap};
     if (suited)
         centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_HISTORY, .history = r});
     else
