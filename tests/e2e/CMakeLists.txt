@@ -316,6 +316,7 @@ if(DUN_KAFKA)
   dun_e2e_test(no_resume 200) # likewise
   dun_e2e_test(kafka_login 400 LOAD 2)
   dun_e2e_test(kafka_publish 900 LOAD 3)
+  dun_e2e_test(kafka_out_topics 600 LOAD 2)
   dun_e2e_test(kafka_values 600 LOAD 3 LONG)
   dun_e2e_test(kafka_rounds 600 LOAD 3)
   dun_e2e_test(kafka_pattern_tools 600 LOAD 3 LONG)

@@ -255,15 +255,16 @@ static void a_record_too_big_does_not_harm_its_neighbours(void **state)
     snprintf(name, sizeof name, "small-%d", getpid());
     create_topic(name, "max.message.bytes", "10000");
     struct fixture *f = fixture_create(brokers, name);
-    /* Else a batch of small records could be too big. */
+    /* Else a batch of small records could be too big, until the limit is known. */
     f->o.settings[f->o.setting_count++] = (struct kafka_setting){"batch.size", "5000"};
     fixture_start(f);
     for (int i = 0; i < N; i++) {
         size_t len = i % 10 == 5 ? sizeof big : 10;
         struct producer_record r = {.key = dun_slice_str("k"), .value = dun_slice(big, len)};
-        assert_int_equal(fixture_publish(f, r), DUN_OK);
+        dun_err e = fixture_publish(f, r);
+        if (e != DUN_OK) f->r.of[i].err = e;
     }
-    fixture_wait(f, N);
+    fixture_wait(f, f->accepted);
     for (int i = 0; i < N; i++)
         assert_int_equal(f->r.of[i].err, i % 10 == 5 ? DUN_E_TOO_BIG : DUN_OK);
     fixture_end(f);

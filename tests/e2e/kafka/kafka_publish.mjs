@@ -1,6 +1,5 @@
 // Publishes to a real Kafka that is healthy, late, or partly frozen.
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
 import { api, call } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { KafkaPath } from '../lib/kafka_path.mjs';
@@ -15,7 +14,7 @@ const [REFUSED, UNKNOWN] = [111, 1000];
 
 const kafka = await startKafka();
 const [events, fast] = [await kafka.createTopic('events'), await kafka.createTopic('fast', { partitions: 4 })];
-const small = await kafka.createTopic('small', { config: { 'max.message.bytes': 1000 } });
+const compact = await kafka.createTopic('compact', { config: { 'cleanup.policy': 'compact' } });
 const path = await new KafkaPath().start(kafka.bootstrap);
 const { all: peers } = await startCluster({
   peers: 1,
@@ -27,7 +26,7 @@ kafka: {brokers: [${path.bootstrap}], max_memory: 16MiB, read: ${peer.name === '
 namespaces:
   - {name: events, kafka_topic: ${events}, kafka_direction: both, history_size: 10, history_ttl: 5m}
   - {name: fast, kafka_topic: ${fast}, kafka_direction: out}
-  - {name: small, kafka_topic: ${small}, kafka_direction: out}
+  - {name: compact, kafka_topic: ${compact}, kafka_direction: out, kafka_channel: 'compact:all/{key}'}
   - {name: chat}
 `,
 });
@@ -115,12 +114,12 @@ story('a stopping peer answers the publishes that Kafka has not', async () => {
 
 story('a record is written once, although its acknowledgement is lost just after the broker has rejected another', async () => {
   const [peer] = peers;
-  await warmUp(peer, 'small:warm');
+  await warmUp(peer, 'compact:all/warm');
   path.delayAcks();
   const replies = [];
-  for (const [channel, data] of [['small:a', randomBytes(2000).toString('hex')], ['events:beside', 1]]) {
+  for (const channel of ['compact:all', 'events:beside']) { // a compacted topic rejects a record without a key
     const before = path.delayedAcks;
-    replies.push(ask(peer, 'publish', { channel, data }));
+    replies.push(ask(peer, 'publish', { channel, data: 1 }));
     await until('the broker replies', SOON, () => path.delayedAcks > before);
   }
   path.passOne();

@@ -10,8 +10,10 @@ static const struct {
     const char *remedy;
 } faults[FAULTS] = {
     [FAULT_NONE] = {DUN_E_OVERLOADED, ""},
-    [FAULT_TOO_BIG] = {DUN_E_TOO_BIG, "raise max.message.bytes of the topic; if its records are "
-                                      "small, lower batch.size in kafka.librdkafka"},
+    [FAULT_TOO_BIG] = {DUN_E_TOO_BIG,
+                       "raise max.message.bytes of the topic, or send smaller messages"},
+    [FAULT_BATCH] = {DUN_E_OVERLOADED, "none is needed, as batches now get smaller; to prevent it, "
+                                       "allow the operation DescribeConfigs on the topic"},
     [FAULT_DENIED] = {DUN_E_DENIED, "allow the user of kafka.librdkafka to write to the topic "
                                     "(operations Describe and Write)"},
     [FAULT_NO_TOPIC] = {DUN_E_UNKNOWN,

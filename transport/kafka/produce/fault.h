@@ -9,6 +9,7 @@
 enum fault {
     FAULT_NONE, /* the producer ends, or is being renewed */
     FAULT_TOO_BIG,
+    FAULT_BATCH, /* only its batch was too big, which the code alone does not tell */
     FAULT_DENIED,
     FAULT_NO_TOPIC,
     FAULT_INVALID,

@@ -9,6 +9,9 @@
  * purge only all partitions at once, with the same effect, so a purge is a renewal too. There the
  * new client gets its brokers only once the old one has settled, which keeps the order.
  *
+ * A client's batch.size is fixed, so following the topics' limits (look.h) takes a renewal as well.
+ * That one waits for a moment when no record is on its way, so it can neither lose nor reorder any.
+ *
  * (1) A record has a flight until librdkafka has reported it, or its life ends. Only the thread
  *     frees the flight of an accepted publish.
  * (2) No lock is held when something is answered, so ops.replied() may do what it likes.
@@ -26,7 +29,9 @@
 #include "transport/kafka/client.h"
 #include "transport/kafka/partitioner.h"
 #include "transport/kafka/produce/fault.h"
+#include "transport/kafka/produce/look.h"
 #include "transport/kafka/produce/window.h"
+#include "transport/kafka/report.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -40,6 +45,7 @@ enum {
     HANDOVER_MS = 1000, /* before a purge, healthy partitions may settle for so long */
     RENEW_MS = 1000,    /* first pause between two renewals; it doubles until a record is written */
     RENEW_MS_MAX = 10000,
+    DRAIN_MS = 1000, /* after a batch was too big, new records are refused for at most so long */
     FAULT_LOG_MS = 10000,
     PERIOD_MS = 1500,      /* in which written bytes are counted */
     RECORD_OVERHEAD = 512, /* librdkafka's bookkeeping for a record, and ours */
@@ -49,6 +55,8 @@ enum {
 struct flight {
     uint64_t cookie;
     uint64_t begun_ms;
+    uint32_t size;     /* see look_record_size() */
+    bool shared_batch; /* it was refused as too big, perhaps together with another record */
     struct window_slot slot;
     struct life *life;
     struct dun_list_node in_list; /* of its life, or of the flight that it waits for */
@@ -77,6 +85,7 @@ struct life {
     struct producer *p;
     uint32_t in_flight; /* publishes without an answer */
     uint32_t overdue_count;
+    uint32_t batch_size;
     struct dun_list sent, overdue; /* flights that librdkafka has yet to report, oldest first */
     uint64_t until_ms; /* of an old one: then it is closed, with whatever is in flight */
 };
@@ -101,9 +110,14 @@ struct producer {
     uint64_t stalls_ms;     /* when to look for stalled partitions next */
     uint64_t next_purge_ms; /* a purge that has failed is not repeated before then */
     bool purges;            /* the present life has no brokers until the old one is closed */
+    struct look look;
+    uint32_t batch_size_max; /* as configured */
+    uint64_t resize_ms;      /* no renewal for another batch.size before */
+    struct flight *too_big;  /* its answer depends on the next report */
 
-    pthread_mutex_t lock; /* guards all below */
-    bool open;            /* takes records */
+    pthread_mutex_t lock;     /* guards all below */
+    bool open;                /* takes records */
+    uint64_t drains_until_ms; /* but not before then, so that batches can shrink */
     struct life lives[LIVES];
     uint8_t now; /* the one for new records */
     struct kafka_window window;
@@ -162,9 +176,7 @@ static const struct {
     const char *name, *value;
 } defaults[] = {
     {"linger.ms", "1"},
-    /* A batch that is too big for the topic is refused as a whole. So it is hardly larger than the
-     * largest record. */
-    {"batch.size", "65536"},
+    {"batch.size", "65536"},          /* or less, if a topic takes no more */
     {"message.max.bytes", "1100000"}, /* the largest message, with its key and headers */
     {"message.timeout.ms", "0"},
     /* Of one request. A broker that hangs is left for the next leader while there is time. */
@@ -204,6 +216,9 @@ static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
     struct life *l = &p->lives[i];
     rd_kafka_conf_t *conf = configure(p, why, size);
     if (conf == NULL) return false;
+    p->batch_size_max = (uint32_t)conf_get_u64(conf, "batch.size");
+    l->batch_size = look_batch_size(&p->look, p->batch_size_max);
+    conf_set_u64(conf, "batch.size", l->batch_size);
     const struct dun_log *log = p->reads ? NULL : p->log;
     if (!kafka_client_create(&l->client, RD_KAFKA_PRODUCER, conf, p->o, log, why, size))
         return false;
@@ -233,9 +248,8 @@ static int cause(struct kafka_client *c, int code)
 
 /* A fault may befall every record. So at most one line per FAULT_LOG_MS and kind is logged, with
  * the number that it stands for. */
-static void report(struct producer *p, int code, const char *topic)
+static void report_fault(struct producer *p, enum fault f, int code, const char *topic)
 {
-    enum fault f = fault_of(code);
     const char *why = rd_kafka_err2str((rd_kafka_resp_err_t)code);
     uint64_t count = 0, now = dun_clock_mono_ms();
     if (f == FAULT_NONE) return;
@@ -255,6 +269,11 @@ static void report(struct producer *p, int code, const char *topic)
         dun_log(p->log, DUN_LOG_WARN,
                 "kafka_publish_failed topic=%s count=%llu why=\"%s\" remedy=\"%s\"", topic,
                 (unsigned long long)count, why, fault_remedy(f));
+}
+
+static void report(struct producer *p, int code, const char *topic)
+{
+    report_fault(p, fault_of(code), code, topic);
 }
 
 /* ---- records on their way ---- */
@@ -479,14 +498,54 @@ static void answer_read(struct producer *p, uint64_t by_ms)
     }
 }
 
+/* A busy producer has no idle moment for its renewal, so this makes one. If a stalled partition
+ * prevents that, other topics are not held up again for a while. */
+static void drain(struct producer *p, uint64_t now_ms)
+{
+    pthread_mutex_lock(&p->lock);
+    if (p->drains_until_ms == 0 || now_ms >= p->drains_until_ms + RENEW_MS_MAX) {
+        p->drains_until_ms = now_ms + DRAIN_MS;
+        p->resize_ms = 0;
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* librdkafka does not tell which records shared a batch, but it reports them in a row, in one poll.
+ * So this answers the last record that was refused as too big, and keeps @next, which may be NULL. */
+static void answer_too_big(struct producer *p, struct flight *next)
+{
+    struct flight *f = p->too_big;
+    p->too_big = next;
+    if (f == NULL) return;
+    uint64_t now = dun_clock_mono_ms();
+    struct window_topic *t = f->slot.topic;
+    if (next != NULL && next->slot.topic == t && next->partition == f->partition &&
+        f->size + next->size <= f->life->batch_size) {
+        f->shared_batch = next->shared_batch = true;
+        look_refused_batch(t, f->life->batch_size);
+        if (t->batch_max < p->lives[p->now].batch_size) drain(p, now);
+    }
+    if (!f->shared_batch) look_refused_record(&p->look, t, f->size, now);
+    enum fault fault = f->shared_batch ? FAULT_BATCH : FAULT_TOO_BIG;
+    report_fault(p, fault, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, t->name);
+    end_flight(p, f, (struct kafka_reply){.err = fault_err(fault)});
+}
+
 static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
     (void)rk;
     struct producer *p = DUN_CONTAINER(opaque, struct life, client)->p;
     struct kafka_reply reply = {.err = DUN_OK};
     const char *topic = rd_kafka_topic_name(m->rkt);
+    if (m->_private == NULL) {
+        look_probed(&p->look, topic);
+        return;
+    }
+    bool sure = rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED;
+    bool too_big = sure && fault_of(m->err) == FAULT_TOO_BIG;
+    answer_too_big(p, too_big ? m->_private : NULL);
+    if (too_big) return;
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        bool sure = rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_NOT_PERSISTED;
         int code = cause(opaque, m->err);
         reply.err = sure ? fault_err(fault_of(code)) : DUN_E_TIMEOUT;
         report(p, code, topic);
@@ -548,6 +607,9 @@ static int send_record(struct producer *p, struct flight *f, const struct produc
     f->life = &p->lives[p->now];
     f->slot.bytes = (uint32_t)bytes;
     f->slot.topic = kafka_window_topic(&p->window, r->topic);
+    if (look_is_too_big(&p->look, f->slot.topic, f->size, f->begun_ms))
+        return RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE;
+    if (f->begun_ms < p->drains_until_ms) return RD_KAFKA_RESP_ERR__DESTROY;
     int32_t count = atomic_load(&f->slot.topic->partitions);
     f->slot.partition = r->has_partition ? (int32_t)r->partition
                                          : pick_partition(&p->window, f, r->key, count, NULL);
@@ -585,6 +647,7 @@ dun_err producer_publish(struct producer *p, uint64_t cookie, const struct produ
     if (f->has_id) f->id = store_key_id(r->channel, r->publisher);
     f->read_back = f->has_id && p->o->rules[r->rule].in && p->position != NULL;
     rd_kafka_headers_t *headers = r->headers != NULL ? r->headers : headers_of(p, r);
+    f->size = look_record_size(r->key, r->value, headers);
     struct kafka_reply reply = {.cookie = cookie, .err = DUN_OK};
     enum repeat repeat = NO_REPEAT;
     int code = RD_KAFKA_RESP_ERR_NO_ERROR;
@@ -641,6 +704,7 @@ static void close_life(struct producer *p, uint8_t life)
         rd_kafka_brokers_add(p->lives[p->now].client.rk, p->o->brokers);
         p->purges = false;
     }
+    look_leave(&p->look, old->rk);
     kafka_client_destroy(old); /* until then, its partitioner may use the flights */
     give_up(p, life);
 }
@@ -710,6 +774,49 @@ static void renew(struct producer *p)
     begin_life(p, false, PRODUCER_ANSWER_MS);
 }
 
+/* Under the lock. */
+static bool is_idle(const struct life *l)
+{
+    return l->in_flight + l->overdue_count == 0;
+}
+
+/* Begins another life if the topics call for another batch.size, and the present one is idle. */
+static void resize(struct producer *p, uint64_t now_ms)
+{
+    char why[TROUBLE_TEXT_MAX];
+    uint8_t new = 1 - p->now;
+    struct life *old = &p->lives[p->now];
+    if (now_ms < p->resize_ms || p->lives[new].client.rk != NULL) return;
+    pthread_mutex_lock(&p->lock);
+    bool idle = is_idle(old);
+    pthread_mutex_unlock(&p->lock);
+    if (!idle || look_batch_size(&p->look, p->batch_size_max) == old->batch_size) return;
+    p->resize_ms = now_ms + RENEW_MS;
+    if (!open_life(p, new, why, sizeof why)) return;
+    /* The configuration may name only a broker that has failed. */
+    rd_kafka_brokers_add(p->lives[new].client.rk, old->client.last_up);
+    pthread_mutex_lock(&p->lock);
+    idle = is_idle(old);
+    if (idle) {
+        p->now = new;
+        p->drains_until_ms = 0;
+    }
+    pthread_mutex_unlock(&p->lock);
+    close_life(p, 1 - p->now);
+    if (idle) dun_log(p->log, DUN_LOG_INFO, "kafka_batch_size bytes=%u", p->lives[new].batch_size);
+}
+
+static void follow_topics(struct producer *p)
+{
+    uint64_t now = dun_clock_mono_ms();
+    if (look_poll(&p->look, p->lives[p->now].client.rk, now)) {
+        pthread_mutex_lock(&p->lock);
+        p->why[0] = '\0'; /* It may tell of a publish to the topic that was missing. */
+        pthread_mutex_unlock(&p->lock);
+    }
+    resize(p, now);
+}
+
 static void read_reports(struct producer *p)
 {
     struct kafka_client *old = &p->lives[1 - p->now].client;
@@ -717,6 +824,7 @@ static void read_reports(struct producer *p)
     if (!dun_list_empty(&p->unread)) wait_ms = POLL_UNREAD_MS;
     rd_kafka_poll(p->lives[p->now].client.rk, wait_ms);
     if (old->rk != NULL) rd_kafka_poll(old->rk, 0);
+    answer_too_big(p, NULL);
     answer_read(p, dun_clock_mono_ms());
 }
 
@@ -731,6 +839,7 @@ static void *run(void *arg)
 {
     struct producer *p = arg;
     while (!atomic_load(&p->stop)) {
+        follow_topics(p);
         read_reports(p);
         report_stalls(p);
         for (uint8_t i = 0; i < LIVES && p->has_deadlines; i++)
@@ -777,6 +886,8 @@ struct producer *producer_create(const struct kafka_options *o, const struct kaf
     int no = pthread_mutex_init(&p->lock, NULL);
     DUN_ASSERT(no == 0);
     trouble_init(&p->renewals, log);
+    p->look = (struct look){.o = o, .window = &p->window, .lock = &p->lock};
+    trouble_init(&p->look.trouble, log);
     randombytes_buf(p->hash_key, sizeof p->hash_key);
     if (open_life(p, 0, why, why_size)) return p;
     producer_destroy(p);
@@ -827,6 +938,7 @@ void producer_destroy(struct producer *p)
         close_life(p, i);
     }
     trouble_deinit(&p->renewals);
+    trouble_deinit(&p->look.trouble);
     pthread_mutex_destroy(&p->lock);
     dun_map_deinit(&p->flying);
     store_idempotency_deinit(&p->done);
@@ -859,6 +971,9 @@ void producer_status(struct producer *p, struct kafka_status *out)
     out->out_sent = p->sent;
     out->out_failed = p->failed;
     out->out_unknown = p->unknown;
+    /* This must not hide that the reader fails or is still filling, as other peers act on that. */
+    if (out->why[0] == '\0' && (!p->reads || strcmp(report_state(out), "ok") == 0))
+        trouble_text(&p->look.trouble, out->why);
     /* A fault that lasts is noted again every FAULT_LOG_MS. */
     if (out->why[0] == '\0' && p->why[0] != '\0' && now < p->why_ms + 2 * FAULT_LOG_MS)
         memcpy(out->why, p->why, sizeof p->why);

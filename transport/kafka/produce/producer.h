@@ -17,7 +17,9 @@
  *     the answer to a publish with a key waits until the reader has seen its record, and names the
  *     first record with that key. After PRODUCER_READ_MS it names none.
  * (7) After PRODUCER_ANSWER_MS a record is overdue. It gets DUN_E_TIMEOUT, and so do its repeats,
- *     until Kafka acknowledges it or it is purged. An operator's message.timeout.ms replaces this. */
+ *     until Kafka acknowledges it or it is purged. An operator's message.timeout.ms replaces this.
+ * (8) DUN_E_TOO_BIG is about the record itself. If it may have failed for the size of its batch, it
+ *     gets DUN_E_OVERLOADED, and batches shrink. */
 #ifndef DUN_TRANSPORT_KAFKA_PRODUCER_H
 #define DUN_TRANSPORT_KAFKA_PRODUCER_H
 
@@ -93,13 +95,14 @@ void producer_destroy(struct producer *p); /* not started, or stopped */
 
 /* Any thread. All is copied. The answer may come before this returns. Its seq is 0 if Kafka has the
  * record but did not say where, as may happen when a leader dies.
- * Errors, without an answer then: DUN_E_OVERLOADED; or the broker refuses all records of this
+ * Errors, without an answer then: DUN_E_OVERLOADED; DUN_E_TOO_BIG it is over the topic's limit, if
+ * that is known and records are not compressed; or the broker refuses all records of this
  * topic: DUN_E_UNKNOWN there is no such topic, DUN_E_DENIED. */
 dun_err producer_publish(struct producer *p, uint64_t cookie,
                          const struct producer_record *r) DUN_MUST_USE;
 
 /* Any thread. Sets the fields out_*, and `why` if it is empty. If no rule reads, also those about
- * the connection. */
+ * the connection. `why` also names a topic that is only written, and missing. */
 void producer_status(struct producer *p, struct kafka_status *out);
 
 #endif

@@ -27,6 +27,13 @@ struct window_topic {
     atomic_int partitions; /* 0 until librdkafka names their number; needs no lock */
     uint32_t sticky;       /* the partition for records without a key, until sticky_until_ms */
     uint64_t sticky_until_ms;
+    /* The rest is for look.h. Sizes are bytes of a batch, and 0 if they are unknown. */
+    uint32_t limit; /* a larger one is refused, until trusted_until_ms */
+    uint64_t trusted_until_ms;
+    /* These belong to the producer's thread, and need no lock. */
+    uint32_t described; /* max.message.bytes, as a broker last told it */
+    uint32_t batch_max; /* that, or a guess after a refusal */
+    uint64_t ask_ms;
     char name[];
 };
 

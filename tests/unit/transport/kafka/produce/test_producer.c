@@ -437,6 +437,80 @@ static void under_a_quota_what_would_time_out_is_refused_at_once(void **state)
     mock_destroy(&m);
 }
 
+/* The mock cluster tells no limits, as a broker that denies DescribeConfigs. */
+static void a_batch_that_is_too_big_is_a_temporary_error_and_batches_shrink(void **state)
+{
+    (void)state;
+    enum { N = 10 };
+    struct mock m = mock_create();
+    struct fixture *f = fixture_of(&m);
+    set_option(f, "batch.num.messages", "10");
+    set_option(f, "linger.ms", "60000"); /* so that only full batches leave */
+    f->answer_ms = f->purge_ms = UINT64_MAX / 2;
+    rd_kafka_mock_push_request_errors(m.cluster, API_PRODUCE, 1,
+                                      RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE);
+    fixture_start(f);
+    for (int i = 0; i < N; i++)
+        assert_int_equal(fixture_send(f, "k", "1"), DUN_OK);
+    fixture_wait(f, N);
+    for (int i = 0; i < N; i++)
+        assert_int_equal(f->r.of[i].err, DUN_E_OVERLOADED);
+    WAIT_UNTIL(clients_setting(0, "batch.size") < 65536 && clients_count() == 1);
+    for (int i = 0; i < N; i++)
+        assert_int_equal(fixture_send(f, "k", "1"), DUN_OK);
+    fixture_wait(f, 2 * N);
+    for (int i = 0; i < N; i++)
+        assert_int_equal(f->r.of[N + i].seq, i + 1);
+    fixture_end(f);
+    mock_destroy(&m);
+}
+
+static void a_record_that_was_too_big_alone_is_then_refused_at_once(void **state)
+{
+    (void)state;
+    static char value[2001];
+    memset(value, 'x', sizeof value - 1);
+    for (int compressed = 0; compressed < 2; compressed++) {
+        struct mock m = mock_create();
+        struct fixture *f = fixture_of(&m);
+        set_option(f, "compression.type", compressed ? "lz4" : "none");
+        rd_kafka_mock_push_request_errors(m.cluster, API_PRODUCE, 1,
+                                          RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE);
+        fixture_start(f);
+        assert_int_equal(fixture_ask(f, "k", value).err, DUN_E_TOO_BIG);
+        assert_int_equal(fixture_ask(f, "k", value + 1).err, DUN_OK);
+        assert_int_equal(fixture_send(f, "k", value), compressed ? DUN_OK : DUN_E_TOO_BIG);
+        fixture_end(f);
+        mock_destroy(&m);
+    }
+}
+
+static bool status_has(struct fixture *f, const char *text)
+{
+    static struct kafka_status s;
+    s.why[0] = '\0';
+    producer_status(f->p, &s);
+    return strstr(s.why, text) != NULL;
+}
+
+static void a_missing_topic_is_named_without_a_publish(void **state)
+{
+    (void)state;
+    struct mock m = mock_create();
+    struct fixture *f = fixture_of(&m);
+    f->o.rules[f->o.rule_count++] = (struct kafka_rule){.topic = "re:none", .out = true};
+    f->o.rules[f->o.rule_count++] = (struct kafka_rule){.topic = "typo", .out = true};
+    set_option(f, "topic.metadata.propagation.max.ms", "0");
+    rd_kafka_mock_topic_set_error(m.cluster, "typo", RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
+    fixture_start(f);
+    WAIT_UNTIL(status_has(f, "topic typo: Kafka has no such topic"));
+    rd_kafka_mock_topic_set_error(m.cluster, "typo", RD_KAFKA_RESP_ERR_NO_ERROR);
+    WAIT_UNTIL(!status_has(f, "topic"));
+    assert_int_equal(fixture_ask(f, "k", "1").seq, 1); /* No probe has been written. */
+    fixture_end(f);
+    mock_destroy(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -456,6 +530,9 @@ int main(void)
         cmocka_unit_test(memory_is_bounded),
         cmocka_unit_test(under_a_quota_what_would_time_out_is_refused_at_once),
         cmocka_unit_test(a_wrong_setting_is_named),
+        cmocka_unit_test(a_batch_that_is_too_big_is_a_temporary_error_and_batches_shrink),
+        cmocka_unit_test(a_record_that_was_too_big_alone_is_then_refused_at_once),
+        cmocka_unit_test(a_missing_topic_is_named_without_a_publish),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
