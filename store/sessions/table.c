@@ -61,13 +61,6 @@ void session_count_exempt(struct session_table *t, struct session_record *r)
 
 /* ---- keys ---- */
 
-bool session_key_is_valid(struct session_key key)
-{
-    return key.root.len != 0 && key.root.len == pattern_root_len(key.root) &&
-           key.root.len <= DUN_NAME_MAX + 1 && key.user.len <= UINT16_MAX && key.client.len != 0 &&
-           key.client.len <= SESSION_CLIENT_MAX;
-}
-
 struct session_key session_key_of(const struct session_record *r)
 {
     const uint8_t *user = r->key + r->root_len;

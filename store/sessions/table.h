@@ -7,6 +7,7 @@
 #ifndef DUN_STORE_SESSIONS_TABLE_H
 #define DUN_STORE_SESSIONS_TABLE_H
 
+#include "store/pattern.h"
 #include "store/sessions/state.h"
 #include "store/sessions/users.h"
 #include "store/store.h"
@@ -71,7 +72,14 @@ static inline uint64_t session_table_bytes(const struct session_table *t)
 void session_count_exempt(struct session_table *t, struct session_record *r);
 
 uint64_t session_record_cost(struct session_key key);
-bool session_key_is_valid(struct session_key key);
+
+static inline bool session_key_is_valid(struct session_key key)
+{
+    return key.root.len != 0 && key.root.len == pattern_root_len(key.root) &&
+           key.root.len <= DUN_NAME_MAX + 1 && key.user.len <= UINT16_MAX && key.client.len != 0 &&
+           key.client.len <= SESSION_CLIENT_MAX;
+}
+
 struct session_key session_key_of(const struct session_record *r);
 struct session_record *session_find(const struct session_table *t, struct session_key key);
 /* @t may be NULL. */

@@ -316,6 +316,8 @@ if(DUN_KAFKA)
   dun_e2e_test(no_resume 200) # likewise
   dun_e2e_test(kafka_login 400 LOAD 2)
   dun_e2e_test(kafka_publish 900 LOAD 3)
+  dun_e2e_test(kafka_routes 900 LOAD 3)
+  dun_e2e_test(kafka_route_faults 1800 LOAD 4 LONG)
   dun_e2e_test(kafka_out_topics 600 LOAD 2)
   dun_e2e_test(kafka_values 600 LOAD 3 LONG)
   dun_e2e_test(kafka_rounds 600 LOAD 3)

@@ -300,7 +300,9 @@ static void on_namespaces(struct core *c, struct loop_namespaces *list)
     c->credentials = list->credentials;
     ev.namespaces.credentials = &c->credentials;
     if (c->l->disk != NULL) disk_before_reload(c->l->disk, list->at, list->count);
+    pthread_rwlock_wrlock(&c->l->namespaces_lock);
     dun_err e = loop_step(c->node, &ev);
+    pthread_rwlock_unlock(&c->l->namespaces_lock);
     DUN_ASSERT(e == DUN_OK); /* they were checked, and include those in use */
 }
 

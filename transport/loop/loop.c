@@ -194,6 +194,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     if (e != DUN_OK) goto fail_fds;
     locks_init(l);
     pthread_mutex_init(&l->status_lock, NULL);
+    pthread_rwlock_init(&l->namespaces_lock, NULL);
     page_log_init(&l->page_log);
     refusals_init(&l->refusals);
     pthread_mutex_init(&l->mail.overflow_lock, NULL);
@@ -349,6 +350,7 @@ void loop_destroy(struct loop *l)
     page_log_deinit(&l->page_log);
     refusals_deinit(&l->refusals);
     pthread_mutex_destroy(&l->status_lock);
+    pthread_rwlock_destroy(&l->namespaces_lock);
     for (uint32_t i = 0; i < l->mail.workers; i++)
         dun_free(mail_take_missed(&l->mail, i));
     pthread_mutex_destroy(&l->mail.overflow_lock);

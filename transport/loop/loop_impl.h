@@ -30,6 +30,8 @@ struct loop {
     struct link_ops link; /* from loop_start() on */
     struct store *store;
     pthread_rwlock_t locks[DUN_GROUPS_MAX];
+    pthread_rwlock_t
+        namespaces_lock; /* routes read those of the store; it is taken before a group's */
     struct mail mail;
     struct core *core;
     struct disk *disk; /* the core's; NULL: there is no data directory */

@@ -2,12 +2,20 @@
 #include "cluster/format.h"
 #include "transport/loop/loop_impl.h"
 
+static void unlock_store(void *loop, uint32_t group)
+{
+    struct loop *l = loop;
+    pthread_rwlock_unlock(&l->locks[group]);
+    pthread_rwlock_unlock(&l->namespaces_lock);
+}
+
 static const struct store *lock_store(void *loop, uint32_t group)
 {
     struct loop *l = loop;
+    pthread_rwlock_rdlock(&l->namespaces_lock);
     pthread_rwlock_rdlock(&l->locks[group]);
     if (atomic_load(&l->readable)) return l->store;
-    pthread_rwlock_unlock(&l->locks[group]);
+    unlock_store(l, group);
     return NULL;
 }
 
@@ -46,7 +54,7 @@ void loop_host_routes(struct loop *l, struct route_host *host)
         imports += o->mqtt.routes->at[i].imports;
     host->ctx = l;
     host->lock = lock_store;
-    host->unlock = loop_guard_end;
+    host->unlock = unlock_store;
     host->submit = submit;
     host->reply = reply;
     host->peer = describe_peer;

@@ -12,7 +12,7 @@ struct route_message {
 struct hub_routes {
     void *ctx;
     /* Sends @m by the direct route @r. hub_replied() answers @cookie as it does for a feed: DUN_OK,
-     * DUN_E_TIMEOUT, or before either DUN_E_MORE if the partition is stalled.
+     * DUN_E_TOO_BIG, DUN_E_TIMEOUT, or before those DUN_E_MORE if the partition is stalled.
      * Errors, without an answer then: DUN_E_OVERLOADED try again later; DUN_E_TOO_BIG. */
     dun_err (*publish)(void *ctx, uint64_t cookie, const struct route *r,
                        const struct route_message *m);

@@ -1,7 +1,6 @@
 /* transport/routes/template.c: see the header. */
 #include "transport/routes/template.h"
 
-#include "store/internal_channels.h"
 #include "transport/codec/mqtt.h"
 
 static bool has_byte(struct dun_slice s, int byte)
@@ -72,8 +71,6 @@ const char *template_to_mistake(struct dun_slice to)
 {
     bool is_first_level = true;
     if (to.len == 0 || !mqtt_is_safe_text(to)) return "write a topic such as cars/{key}/command";
-    if (dun_slice_starts(to, STORE_SESSION_BRANCH))
-        return "this branch is the cluster's own; write another level";
     if (dun_slice_starts(to, "$share/")) return "no topic begins with $share/; write another level";
     for (struct template_part p; template_next(&to, &p);) {
         if (p.type == TEMPLATE_TEXT) {

@@ -109,3 +109,16 @@ story('a missing topic is named without a publish, unless the broker creates it'
   await assert.rejects(creator.logged(/ kafka_topic_unwritable /, 1));
   await becomes(creator, 'ok');
 });
+
+story('a broker that starts after the peer causes no false alarm', async () => {
+  const impatient = 'topic.metadata.propagation.max.ms: 0'; // as if the peer had been waiting for long
+  const topic = await kafka.createTopic('old');
+  await kafka.kill();
+  const peers = await Promise.all([writerOf(topic, impatient), writerOf('late', `${impatient}, allow.auto.create.topics: true`)]);
+  await kafka.restart();
+  for (const peer of peers) {
+    await until('a publish passes', SOON, async () => (await errorOf(peer, 10)) === undefined);
+    await becomes(peer, 'ok');
+    await assert.rejects(peer.logged(/ kafka_topic_unwritable /, 1));
+  }
+});

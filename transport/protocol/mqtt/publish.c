@@ -14,6 +14,10 @@ enum {
 static const struct mqtt_problem DOUBTFUL_REPEAT = {
     MQTT_SUCCESS, "a publish counts as a repeat, because a restored session has its identifier"};
 
+static const struct mqtt_problem TOO_BIG_FOR_ROUTE = {
+    MQTT_QUOTA_EXCEEDED, "the message is over store.max_message_size, or "
+                         "over max.message.bytes of its topic in Kafka"};
+
 struct reply {
     struct mqtt_problem problem;
     uint16_t id;
@@ -179,9 +183,6 @@ static void drop_direct(struct mqtt_conn *c)
 static bool submit_direct(struct mqtt_conn *c, uint32_t tag, const struct mqtt_message *m,
                           const struct route *route)
 {
-    static const struct mqtt_problem too_big = {MQTT_QUOTA_EXCEEDED,
-                                                "the message is over store.max_message_size, or "
-                                                "over max.message.bytes of its topic in Kafka"};
     char name[DUN_CHANNEL_MAX];
     struct publish_request q;
     struct mqtt_problem problem;
@@ -201,7 +202,7 @@ static bool submit_direct(struct mqtt_conn *c, uint32_t tag, const struct mqtt_m
     if (e == DUN_E_OVERLOADED)
         drop_direct(c);
     else if (e == DUN_E_TOO_BIG)
-        refuse_publish(c, tag, m->topic, too_big, true);
+        refuse_publish(c, tag, m->topic, TOO_BIG_FOR_ROUTE, true);
     else if (e != DUN_OK)
         settle_error(c, tag, m->topic, e);
     return true;
@@ -215,6 +216,8 @@ void mqtt_direct_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
     tag &= ~(uint32_t)MQTT_TAG_OF_DIRECT;
     if (e == DUN_OK) {
         settle(c, tag, (struct mqtt_problem){0});
+    } else if (e == DUN_E_TOO_BIG) {
+        refuse_publish(c, tag, dun_slice("", 0), TOO_BIG_FOR_ROUTE, true);
     } else if (tag == 0) {
         drop_direct(c);
     } else if (c->state == MQTT_CONNECTED) {

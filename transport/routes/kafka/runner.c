@@ -56,7 +56,8 @@ static struct dun_slice cluster_text(struct route_runner *r, char text[CLUSTER_T
 static void on_direct_reply(void *ctx, const struct kafka_reply *reply)
 {
     const struct route_host *host = ((struct route_runner *)ctx)->shared->host;
-    host->reply(host->ctx, reply->cookie, reply->err == DUN_OK ? DUN_OK : DUN_E_TIMEOUT);
+    bool is_final = reply->err == DUN_OK || reply->err == DUN_E_TOO_BIG;
+    host->reply(host->ctx, reply->cookie, is_final ? reply->err : DUN_E_TIMEOUT);
 }
 
 static void on_direct_stall(void *ctx, uint64_t cookie)
