@@ -1,7 +1,7 @@
 include(harness/register.cmake)
 
 # ThreadSanitizer has nothing to find in these, which know no threads, and takes minutes for it.
-set(one_thread "^(store|cluster|transport/(codec|hub|presence|protocol|status))")
+set(one_thread "^(store|cluster|transport/(codec|hub|presence|protocol|routes|status))")
 
 # Under a sanitizer these take long, and the gate has quicker tests of the same code there.
 if(DUN_SANITIZE MATCHES "thread")
@@ -81,6 +81,7 @@ dun_unit_tests(cluster/vsr dun_cluster)
 dun_unit_tests(transport/codec dun_codec dun_test_lib)
 dun_unit_tests(transport/codec/centrifuge dun_centrifuge dun_test_lib)
 dun_unit_tests(transport/health dun_health)
+dun_unit_tests(transport/routes dun_routes)
 dun_unit_tests(transport/source dun_hub)
 foreach(dir status hub hub/access hub/bus hub/conn hub/cursor hub/log hub/publish)
   dun_unit_tests(transport/${dir} dun_protocol)

@@ -17,6 +17,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_keys.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_pattern.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_print.c
+    ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_routes.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_voters.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_template.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_values.c ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_yaml.c

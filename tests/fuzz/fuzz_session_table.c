@@ -10,9 +10,10 @@
 #include "store/stream.h"
 #include "tests/fuzz/fuzz.h"
 
-/* The rest of the mode byte is the seconds that pass. A publish has the length as its packet identifier. */
+/* The rest of the mode byte is the seconds that pass. A publish has the length as its packet identifier.
+ * From IMPORTS on, a connection's publish is an imported record, and has it as its partition. */
 enum { PUBLISH = 1, STATE_FULL = 2, CLEAN = 4, COPY = 8, SECONDS_SHIFT = 4 };
-enum { STEPS_MAX = 64, END_RECORD_BYTES = 2 };
+enum { STEPS_MAX = 64, END_RECORD_BYTES = 2, IMPORTS = 0xf0 };
 
 static struct store *create(uint8_t hash_key)
 {
@@ -117,6 +118,7 @@ static void encode_step(struct fuzz_in *in, uint8_t mode, struct dun_buf *out)
         if (len != 0 && in->len != 0) op.publish.data = fuzz_take(in, len);
     } else {
         f->packet_id = len;
+        if (f->conn >= IMPORTS) f->next = f->number;
     }
     store_op_encode(&op, out);
 }
@@ -148,8 +150,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         now_ms += (mode >> SECONDS_SHIFT) * 1000ULL;
         encode_step(&in, mode, &op);
         apply(a, b, now_ms, &op);
-        struct sessions_judge judge = {is_alive, NULL, now_ms, now_ms,
-                                       step % 2 == 0 ? NULL : silence_ms};
+        struct sessions_judge judge = {.is_alive = is_alive,
+                                       .now_ms = now_ms,
+                                       .clock_ms = now_ms,
+                                       .silence_ms = step % 2 == 0 ? NULL : silence_ms,
+                                       .has_all_voters = true};
         if ((mode & CLEAN) != 0 && store_sessions_clean(a, 0, &judge, &op))
             apply(a, b, now_ms, &op);
         if ((mode & COPY) != 0) copy_again(a, b);

@@ -1,13 +1,19 @@
-# The simulator compiles the shipping cluster/ and store/ a second time, with the seeded faults
-# of cluster/rules.h and store/rules.h in them (all off unless --mutate names one).
+# The simulator compiles the shipping cluster/, store/ and routes a second time, with the seeded faults
+# of the files rules.h in them (all off unless --mutate names one).
 # No test uses those faults under a sanitizer, where compiling is slow.
 if(DUN_SANITIZE)
   add_library(dun_sim_node ALIAS dun_cluster)
+  set(sim_routes dun_routes)
 else()
   file(GLOB_RECURSE sim_node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cluster/*.c ${CMAKE_SOURCE_DIR}/store/*.c)
   add_library(dun_sim_node STATIC ${sim_node_sources})
   target_compile_definitions(dun_sim_node PUBLIC DUN_SIM_MUTATIONS)
   target_link_libraries(dun_sim_node PUBLIC dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
+  set(sim_routes dun_sim_routes)
+  set(sim_route_files export.c holder.c import.c record.c template.c)
+  list(TRANSFORM sim_route_files PREPEND ${CMAKE_SOURCE_DIR}/transport/routes/)
+  add_library(dun_sim_routes STATIC ${sim_route_files})
+  target_link_libraries(dun_sim_routes PUBLIC dun_sim_node dun_codec)
 endif()
 
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/identity/*.c
@@ -16,7 +22,7 @@ file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_
 set_property(SOURCE ${CMAKE_CURRENT_SOURCE_DIR}/sim_main.c APPEND
              PROPERTY COMPILE_DEFINITIONS DUN_GIT_COMMIT="${DUN_GIT_COMMIT}")
 add_executable(dunlin-sim ${sim_sources})
-target_link_libraries(dunlin-sim dun_sim_node)
+target_link_libraries(dunlin-sim ${sim_routes} dun_sim_node)
 # Seeds a second are what finds faults: the small functions of both are inlined into each other.
 if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   set_target_properties(dun_sim_node dunlin-sim PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON)

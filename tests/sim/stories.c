@@ -104,6 +104,8 @@ static const struct sim_schedule stories[] = {
     {"mqtt_sessions", sim_mqtt_sessions},
     {"late_wills", sim_late_wills},
     {"chains", sim_chains},
+    {"routes", sim_routes},
+    {"unused_export", sim_unused_export},
 };
 
 const struct sim_schedule *sim_schedule_at(uint32_t index)

@@ -90,19 +90,19 @@ static bool wants_route(const struct route_holder *h, const struct route_moment 
 static void claim(struct route_holder *h, const struct route_moment *now, uint64_t first_seq)
 {
     const struct route *r = h->route;
+    const char *source = r->imports ? r->topic : r->filter + h->key.root.len;
     if (h->conn == 0) h->conn = dun_prng_next(&h->prng) | 1;
     h->claim_due_ms = now->now_ms + CLAIM_AGAIN_MS;
-    submit_entry(
-        h,
-        &(struct session_entry){.type = SESSION_ROUTE_CLAIM,
-                                .conn = h->view.state.conn,
-                                .id = h->view.state.number,
-                                .flags = r->imports ? ROUTE_IMPORTS : 0,
-                                .seq = first_seq,
-                                .peer = dun_slice_str(h->host->name),
-                                .client = h->key.name,
-                                .filter = dun_slice_str(r->imports ? r->topic : r->filter)},
-        0);
+    submit_entry(h,
+                 &(struct session_entry){.type = SESSION_ROUTE_CLAIM,
+                                         .conn = h->view.state.conn,
+                                         .id = h->view.state.number,
+                                         .flags = r->imports ? ROUTE_IMPORTS : 0,
+                                         .seq = first_seq,
+                                         .peer = dun_slice_str(h->host->name),
+                                         .client = h->key.name,
+                                         .filter = dun_slice_str(source)},
+                 0);
 }
 
 static enum holder_change take(struct route_holder *h, const struct route_moment *now)

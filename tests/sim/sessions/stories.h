@@ -10,6 +10,8 @@ bool sim_owed_in_full_store(bool trace);
 bool sim_mqtt_sessions(bool trace);
 bool sim_late_wills(bool trace);
 bool sim_chains(bool trace);
+bool sim_routes(bool trace);
+bool sim_unused_export(bool trace);
 
 struct world;
 void sim_tell_deliveries(struct world *w); /* a part of mqtt_sessions */

@@ -1,0 +1,54 @@
+/* Claims of transport/routes/import.h about the checks of a log. The simulator has the rest. */
+#include "tests/unit/store/fixture.h"
+#include "transport/routes/import.h"
+
+static void a_check_moves_the_position_only_for_a_loss(void **state)
+{
+    enum { NEXT = 50, ANCHOR = 40, NONE = -1 };
+    static const struct {
+        const char *log;
+        int64_t begin, end, at_anchor;
+        bool was_missing, is_read, is_loss;
+        uint64_t want;
+    } t[] = {{"is quiet", 0, NEXT, NONE, false, true, false, NEXT},
+             {"has grown", 0, 90, ANCHOR, false, true, false, NEXT},
+             {"has lost what was read", NEXT, 90, NEXT, false, false, false, NEXT},
+             {"has lost what may be fetched", 60, 90, 60, false, true, false, NEXT},
+             {"has lost unread records", 60, 90, 60, false, false, true, 60},
+             {"is truncated", 0, 30, NONE, false, true, true, 30},
+             {"is truncated and has grown", 0, 90, 30, false, true, true, 30},
+             {"is new and longer", 0, 90, 0, false, true, true, 0},
+             {"is new and has old times", 0, 30, NONE, true, false, true, 0}};
+    static const struct route route = {.name = "in", .imports = true};
+    static const struct route_host host;
+    static struct route_import in;
+    const struct route_moment now = {.now_ms = 1, .wall_ms = 9000};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct route_holder holder = {.route = &route, .host = &host};
+        in.holder = &holder;
+        in.partitions[1] = (struct import_partition){{NEXT, ANCHOR, 1000}, .newest_ms = 2000};
+        struct import_check check = import_ask(&in, &now, 1);
+        check.begin = t[i].begin;
+        check.end = t[i].end;
+        check.at_anchor = t[i].at_anchor;
+        check.at_new_anchor = NONE;
+        check.was_missing = t[i].was_missing;
+        check.is_read = t[i].is_read;
+        bool has_moved = import_apply_check(&in, &now, 1, &check);
+        const struct import_partition *p = &in.partitions[1];
+        if (has_moved != t[i].is_loss || holder.losses != t[i].is_loss ||
+            p->position.next != t[i].want)
+            fail_msg("the log %s", t[i].log);
+        assert_true(p->is_unsaved && p->position.anchor == (uint64_t)t[i].end);
+        assert_int_equal(p->position.anchor_ms, 2001);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_check_moves_the_position_only_for_a_loss),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
