@@ -110,7 +110,7 @@ groups:
       - alert: DunlinMisconfigured
         expr: >-
           max by (code) (
-          dunlin_finding{code=~"(secrets|namespaces)_differ|(storage|file)_differs|key_rotation|zone_majority|file_lacks_voters|keeps_less"}) == 1
+          dunlin_finding{code=~"(secrets|namespaces|routes)_differ|(storage|file)_differs|key_rotation|zone_majority|file_lacks_voters|keeps_less"}) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -302,3 +302,25 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the publishes into Kafka fail."
           description: The log says kafka_publish_failed with the cause and the remedy.
           runbook: docs/run/troubleshooting.md#records-of-kafka-do-not-arrive
+
+      # This waits only a minute, because an export's backlog is filling the memory.
+      - alert: DunlinRouteStalled
+        expr: max by (code, peer) (dunlin_finding{code="route_stalled"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A route between MQTT and Kafka is stalled at {{ $labels.peer }}."
+          description: "`dunlin status` names the route and the cause, and says how long the memory will last."
+          runbook: docs/run/troubleshooting.md#a-route-stalls-or-loses-messages
+
+      - alert: DunlinRouteLoss
+        expr: >-
+          max by (code) (dunlin_finding{code="route_loss"}) == 1
+          or sum(increase(dunlin_mqtt_direct_dropped_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A route between MQTT and Kafka has lost messages.
+          description: >-
+            `dunlin status` names the route and its holder, whose log says route_loss. If it names none, a direct route
+            has dropped publishes with QoS 0.
+          runbook: docs/run/troubleshooting.md#a-route-stalls-or-loses-messages

@@ -184,6 +184,43 @@ static const struct ask *with_history(const struct ask *asks, uint32_t count,
     return best;
 }
 
+/* ---- the routes ---- */
+
+static void print_routes(const struct facts *f)
+{
+    struct route_report r;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
+        for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
+            if (!r.holds) continue;
+            printf("route: %.*s (%.*s) %s at %.*s, with a lag of %" PRIu64 " and %" PRIu64
+                   " loss%s\n",
+                   TEXT(r.name), TEXT(r.way), r.stalled_s != 0 ? "is stalled" : "runs",
+                   TEXT(p->name), r.lag, r.losses, r.losses == 1 ? "" : "es");
+        }
+}
+
+static void write_routes(const struct facts *f, struct json_obj *out)
+{
+    struct route_report r;
+    struct dun_buf text = {0};
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
+        for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
+            if (!r.holds) continue;
+            dun_buf_byte(&text, text.len == 0 ? '[' : ',');
+            struct json_obj o = json_obj_begin(&text);
+            json_obj_text(&o, "name", r.name);
+            json_obj_text(&o, "way", r.way);
+            json_obj_text(&o, "holder", p->name);
+            json_obj_u64_always(&o, "lag", r.lag);
+            json_obj_u64_always(&o, "losses", r.losses);
+            json_obj_u64_always(&o, "stalled_s", r.stalled_s);
+            json_obj_end(&o);
+        }
+    if (text.len != 0) dun_buf_byte(&text, ']');
+    json_obj_raw(out, "routes", dun_buf_view(&text));
+    dun_buf_deinit(&text);
+}
+
 /* ---- backlogs, and the users of the state ---- */
 
 /* Returns "owed" from the first report of a peer that keeps such messages, or has lately lost some. */
@@ -295,13 +332,15 @@ static void print_text(const struct ask *asks, uint32_t count, const struct ask 
         print_details(best);
         print_namespaces(with_history(asks, count, best));
         print_usage(with_history(asks, count, best));
+        print_routes(&best->facts);
         cluster_notes(health, print_note, NULL);
     }
     for (uint32_t i = 0; i < count; i++)
         if (!asks[i].answered) print_unanswered(&asks[i]);
 }
 
-static void print_json(const struct ask *asks, uint32_t count, bool whole, struct dun_slice health)
+static void print_json(const struct ask *asks, uint32_t count, const struct ask *best, bool whole,
+                       struct dun_slice health)
 {
     struct dun_buf b = {0};
     struct json_obj all = json_obj_begin(&b);
@@ -322,6 +361,7 @@ static void print_json(const struct ask *asks, uint32_t count, bool whole, struc
     }
     json_arr_end(&servers);
     json_obj_raw(&all, "health", health);
+    if (best != NULL && best->answered) write_routes(&best->facts, &all);
     json_obj_bool_always(&all, "whole", whole);
     print_json_line(&all);
 }
@@ -388,7 +428,7 @@ static int report(struct ask *asks, uint32_t count, const struct args_server *s,
     if (best != NULL && best->answered) health = field(dun_buf_view(&best->status), "health");
     cluster_notes(health, raise_level, &worst);
     if (s->json)
-        print_json(asks, count, whole, health);
+        print_json(asks, count, best, whole, health);
     else
         print_text(asks, count, best, health);
     if (best == NULL)

@@ -8,7 +8,7 @@ import yaml
 from containers import IPV6, REPOSITORY, WORK, attempt, run, until
 from control_plane import api, create, get, start_control_plane
 from helm_common import CHART, HELM, NAMESPACE, REQUIRED, create_namespace, helm, previous_chart
-from helm_config import check_fields_of_kubernetes, check_import, check_values_of_config, check_warnings
+from helm_config import check_fields_of_kubernetes, check_import, check_routes, check_values_of_config, check_warnings
 from helm_files import EVERY_VALUE, changed_by, value_at
 
 APPS = f"/apis/apps/v1/namespaces/{NAMESPACE}"
@@ -357,6 +357,7 @@ check_alerts()
 start_control_plane()
 create_namespace()
 check_values_of_config()
+check_routes()
 check_fields_of_kubernetes()
 check_warnings()
 check_import()

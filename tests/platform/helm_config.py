@@ -56,6 +56,20 @@ def check_values_of_config():
     print("the chart and dunlind agree on words, durations, sizes, numbers and switches")
 
 
+def check_routes():
+    mqtt = {
+        "namespace": "@mqtt",
+        "to_kafka": [{"name": "gps", "filter": "cars/+/gps", "topic": "gps", "key": "{level:2}", "direct": True}],
+        "from_kafka": [{"name": "commands", "topic": "commands", "to": "cars/{key}/command", "expiry": "1d"}],
+    }
+    config = {"kafka": {"brokers": ["kafka:9092"]}, "namespaces": [{"name": "@mqtt"}], "mqtt": mqtt}
+    rendered = template({"config": config})
+    assert rendered.returncode == 0, rendered.stderr
+    asked = ask_dunlind(file_in(rendered.stdout), {})
+    assert "{level:2}" in asked.stdout and "cars/{key}/command" in asked.stdout, asked.stderr
+    print("routes reach dunlind with the braces of their templates")
+
+
 def check_fields_of_kubernetes():
     for wrong in ("edges.resources.limit", "voters.resources.limits.memroy", "podSecurityContext.runAsUsr"):
         assert wrong.split(".")[-1] in template(nested(wrong, 1)).stderr, wrong

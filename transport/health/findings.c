@@ -73,6 +73,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                            "see `dunlin sessions usage`; remove abandoned sessions, or raise "
                            "store.max_memory or the namespace's max_memory; if another namespace "
                            "fills the store, give that one a max_memory"},
+    [FINDING_ROUTE_STALLED] = {"route_stalled", LEVEL_WARNING, "routes", "A route is stalled",
+                               "check the brokers, the route's topic and the rights to it; the "
+                               "route then goes on by itself"},
+    [FINDING_ROUTE_LOSS] = {"route_loss", LEVEL_WARNING, "routes", "A route has lost messages",
+                            "look for route_loss in the holder's log, which says what was lost"},
     [FINDING_VALUES_FULL] =
         {"values_full", LEVEL_WARNING, "values", "Last values are short of memory",
          "raise store.state_memory, or delete values with `dunlin values remove`"},
@@ -106,6 +111,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                    "Peers differ in namespaces",
                                    "give all peers the same namespaces and mqtt.events_topic, then "
                                    "reload or restart them; dunlind --print-config shows them"},
+    [FINDING_ROUTES_DIFFER] = {"routes_differ", LEVEL_WARNING, "routes", "Peers differ in routes",
+                               "give all peers the same mqtt.to_kafka and mqtt.from_kafka, and "
+                               "restart them one at a time; dunlind --print-config shows them"},
     [FINDING_KEY_ROTATION] = {"key_rotation", LEVEL_WARNING, "cluster_key",
                               "A key rotation is half done",
                               "finish each step on all peers before the next: add the new key, put "

@@ -13,6 +13,7 @@ void health_judge(struct dun_slice status, struct health *out)
     judge_voters(&facts, out);
     judge_settings(&facts, out);
     judge_peers(&facts, out);
+    judge_routes(&facts, out);
     if (facts.self != NULL) findings_import(&out->findings, facts.from_voter, facts.self->name);
     facts_deinit(&facts);
 }

@@ -70,12 +70,21 @@
     or while the peer is not ready.
 - code: upgrade_needed
   meaning: >-
-    MQTT is configured, but its clients cannot connect until you run [`dunlin cluster upgrade`](../run/upgrading.md).
+    MQTT is configured, but its clients cannot connect, or its routes to and from Kafka cannot run, until you run
+    [`dunlin cluster upgrade`](../run/upgrading.md).
     Peers of an earlier release report this code for a namespace that needs the upgrade.
 - code: owed_lost
   meaning: >-
     For lack of memory, a voter has dropped messages that [MQTT sessions were
     owed](../run/troubleshooting.md#mqtt-sessions-lose-messages). The finding ends 10 minutes after the last loss.
+- code: route_stalled
+  meaning: >-
+    A route between MQTT and Kafka [has been unable to work](../run/troubleshooting.md#a-route-stalls-or-loses-messages)
+    at a peer for 10 s. The finding says why, and for an export how long the memory will last.
+- code: route_loss
+  meaning: >-
+    A route has [lost or skipped messages](../run/troubleshooting.md#a-route-stalls-or-loses-messages). The finding
+    ends 10 minutes after the last loss.
 - code: values_full
   meaning: >-
     [Last values](../build/last-values.md#limits) and MQTT sessions take 90 % or more of `store.state_memory` at a voter.
@@ -113,6 +122,10 @@
   meaning: The voters have different values of `store.sync`, or only some of them have a data directory.
 - code: namespaces_differ
   meaning: The peers do not all have the same `namespaces` and `mqtt.events_topic` in their configuration.
+- code: routes_differ
+  meaning: >-
+    Ready peers differ in `mqtt.to_kafka` or `mqtt.from_kafka`, or one serves MQTT without the routes that others have.
+    What becomes of a message then depends on the peer that receives it, and on the route's holder.
 - code: key_rotation
   meaning: >-
     A peer holds more than one cluster key, so a [key rotation](../run/configuration.md#rotating-the-cluster-key) is

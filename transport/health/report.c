@@ -27,6 +27,7 @@ static const struct field_row report_rows[] = {
         ROW(mqtt.stuck.client_id), ROW(mqtt.stuck.user), ROW(mqtt.stuck.topic),
     OBJECT(owed), OBJECT(owed.lost), ROW(owed.lost.max_memory), ROW(owed.lost.history_size),
         ROW(owed.lost.history_ttl),
+    OBJECT(routes), ROW(routes.hash), ROW(routes.needs_upgrade),
     OBJECT(of_edges), ROW(of_edges.dead_names), ROW(of_edges.dead), ROW(of_edges.other_key),
         ROW(of_edges.unserved_s),
     OBJECT(other_cluster), ROW(other_cluster.peer), ROW(other_cluster.id), ROW(other_cluster.name),
@@ -52,4 +53,22 @@ struct dun_slice report_missing(const struct peer_report *r, struct dun_slice vo
             if (m.type == JSON_STRING && dun_slice_eq(m.key, voter))
                 return dun_slice(m.value.data + 1, m.value.len - 2);
     return dun_slice("", 0);
+}
+
+struct json_iter report_routes(const struct peer_report *r)
+{
+    return field_items(r->routes.json, "at");
+}
+
+bool report_next_route(struct json_iter *it, struct route_report *out)
+{
+#define ROUTE(member) FIELD_ROW(struct route_report, member)
+    static const struct field_row rows[] = {ROUTE(name),       ROUTE(way),       ROUTE(why),
+                                            ROUTE(holds),      ROUTE(lag),       ROUTE(losses),
+                                            ROUTE(loss_age_s), ROUTE(stalled_s), ROUTE(lasts_s)};
+    struct json_member m;
+    if (!json_next_item(it, &m)) return false;
+    *out = (struct route_report){0};
+    field_read(m.value, rows, DUN_COUNT(rows), out);
+    return true;
 }

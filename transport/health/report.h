@@ -56,6 +56,10 @@ struct peer_report {
         } lost;
     } owed;
     struct {
+        struct dun_slice json, hash; /* report_routes() lists the entries */
+        bool needs_upgrade;
+    } routes;
+    struct {
         struct dun_slice json, dead_names;
         uint64_t dead, other_key, unserved_s;
     } of_edges;
@@ -75,9 +79,18 @@ struct peer_report {
     } keeps_less;
 };
 
+/* transport/routes/status.h explains these. */
+struct route_report {
+    struct dun_slice name, way, why;
+    bool holds;
+    uint64_t lag, losses, loss_age_s, stalled_s, lasts_s;
+};
+
 /* @json is valid, or empty if the peer is silent. */
 void report_read(struct dun_slice json, struct peer_report *out);
 /* Returns why the peer has no contact with @voter, or an empty slice if it has. */
 struct dun_slice report_missing(const struct peer_report *r, struct dun_slice voter);
+struct json_iter report_routes(const struct peer_report *r);
+bool report_next_route(struct json_iter *it, struct route_report *out);
 
 #endif

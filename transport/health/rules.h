@@ -11,5 +11,7 @@ void judge_voters(const struct facts *f, struct health *v);
 void judge_settings(const struct facts *f, struct health *v);
 /* Judges what each peer reports of itself, and counts the edges. */
 void judge_peers(const struct facts *f, struct health *v);
+/* Judges the routes between MQTT and Kafka. */
+void judge_routes(const struct facts *f, struct health *v);
 
 #endif

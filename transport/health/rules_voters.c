@@ -238,12 +238,14 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
                          "and mqtt.will_grace and mqtt.events_topic do nothing"
                        : "");
     const struct peer_facts *p = f->peers;
-    while (p < f->peers + f->count && !p->report.mqtt.needs_upgrade)
+    while (p < f->peers + f->count && !p->report.mqtt.needs_upgrade &&
+           !p->report.routes.needs_upgrade)
         p++;
     if (p < f->peers + f->count)
-        facts_note(all, FINDING_UPGRADE_NEEDED, NULL,
-                   "MQTT is configured, but no MQTT client can connect until the cluster is "
-                   "upgraded");
+        facts_note(all, FINDING_UPGRADE_NEEDED, NULL, "%s until the cluster is upgraded",
+                   p->report.mqtt.needs_upgrade
+                       ? "MQTT is configured, but no MQTT client can connect"
+                       : "routes between MQTT and Kafka are configured, but none can run");
 }
 
 void judge_voters(const struct facts *f, struct health *v)

@@ -160,6 +160,17 @@ tests:
           - {labels: '{alertname="DunlinKafkaRecordsDropped",topic="t",reason="too_big"}', value: 1}
           - {labels: '{alertname="DunlinKafkaPublishesFail"}', value: 1}
 
+  - name: a direct route drops publishes, although it is not stalled
+    interval: 30s
+    input_series:
+      - {series: 'dunlin_ready{instance="a"}', values: '1x60'}
+      - {series: 'dunlin_mqtt_direct_dropped_total{instance="a"}', values: '0x30 7x30'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DunlinRouteLoss"}', value: 1}
+
   - name: an edge that lags, and one that keeps moving
     interval: 30s
     input_series:

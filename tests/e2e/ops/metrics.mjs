@@ -15,7 +15,10 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
 const read = (path) => readFileSync(join(root, path), 'utf8');
 // With a Kafka that is not there: its metrics are, and nothing else suffers.
 const cluster = await startCluster({
-  extra: ['--set', 'kafka.brokers=127.0.0.1:1', '--set', 'kafka.topics=prices'],
+  extra: [
+    ...['kafka.brokers=127.0.0.1:1', 'kafka.topics=prices', 'namespaces.@mqtt.allow_wildcards=true'],
+    ...['mqtt.namespace=@mqtt', 'mqtt.listen=none', 'mqtt.to_kafka.all.filter=#', 'mqtt.to_kafka.all.topic=all'],
+  ].flatMap((setting) => ['--set', setting]),
 });
 const [n1, n2, n3] = cluster.peers;
 const metrics = async (peer) =>

@@ -91,8 +91,11 @@ async function checkPanels(prometheus) {
 story('the right alerts fire, and every panel has data', async () => {
   const kafka = await startKafka();
   const topic = await kafka.createTopic('orders');
+  const commands = await kafka.createTopic('commands');
   const config = `kafka: {brokers: ["${kafka.bootstrap}"]}
+mqtt: {namespace: "@mqtt", listen: none, from_kafka: [{name: commands, topic: ${commands}, to: "cars/{key}"}]}
 namespaces:
+  - {name: "@mqtt"}
   - {name: "", history_size: 100, history_ttl: 5m, force_recovery: true}
   - {name: orders, kafka_topic: ${topic}, kafka_direction: both, history_size: 100, history_ttl: 5m}`;
   const cluster = await new Cluster({ dev: true, config, edges: 1 }).plan();

@@ -145,6 +145,23 @@ for (const [code, tree] of [['owed_lost', { max_memory: '1MiB' }], ['owed_expire
     assert.match((await tool([n1], 'status')).stdout, /^backlog: "#" last lost a message to /m);
   });
 
+provokes(['route_stalled', 'route_loss', 'routes_differ'], async (sees) => {
+  const cluster = await planMqtt({ peers: 1, edges: 1, tree: { max_memory: '1MiB' }, extra: set('store.max_message_size=64KiB') });
+  const [n1, e1] = cluster.all;
+  const kafka = set(`kafka.brokers=127.0.0.1:${await freePort()}`, 'kafka.max_memory=16MiB');
+  n1.extra = [...n1.extra, ...kafka, ...set('mqtt.to_kafka.all.filter=#', 'mqtt.to_kafka.all.topic=all')];
+  await cluster.start();
+  assert.equal((await sees('routes_differ', n1, e1)).reason, 'e1 serves MQTT without the routes of n1');
+  assert.match((await sees('route_stalled', n1, e1)).reason, /^the route all has been stalled at n1 for \d+ s: ./);
+  const camera = await mqttClient(n1);
+  // Nothing is lost until both the producer and the tree are full.
+  for (let i = 0; i < 400; i++) await camera.publish('picture', 'x'.repeat(50_000));
+  assert.match((await sees('route_loss', n1, e1)).reason, /^the route all, which n1 holds, lost messages/);
+  assert.match((await tool([e1], 'status')).stdout, /^route: all \(export\) is stalled at n1, with a lag of \d+ and [1-9]\d* loss/m);
+  const [{ name, way, holder, losses }] = JSON.parse((await tool([n1], 'status', '--json')).stdout).routes;
+  assert.deepEqual([name, way, holder, losses > 0], ['all', 'export', 'n1', true]);
+});
+
 provokes(['client_stuck'], async (sees) => {
   const { all: [n1, e1] } = await startMqtt({ peers: 1, edges: 1 });
   for (let i = 0; i < 2; i++) {

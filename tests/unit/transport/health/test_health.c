@@ -232,6 +232,59 @@ static void what_a_peer_reports_of_itself(void **state)
     expect_codes(t, DUN_COUNT(t));
 }
 
+#define ROUTES(entries) ",'mqtt':{},'routes':{'hash':'a','at':[" entries "]}"
+
+static void routes_that_differ_or_need_the_upgrade(void **state)
+{
+    (void)state;
+    static const struct example t[] = {
+        {"", .all = ROUTES(""), .n3 = ROUTES("{'name':'a','holds':true,'lag':9},7,[]")},
+        {"", .all = ROUTES(""), .n3 = ROUTES("{'holds':true,'losses':1,'loss_age_s':600}")},
+        {"", .all = ROUTES(""), .others = EDGE("")},
+        {"", .all = ROUTES(""), .others = "{'name':'e1','role':'edge','ready':true}"},
+        {"voter_missing", .all = ROUTES(""), .members = {"", DEAD, ""}},
+        {"not_ready", .all = ROUTES(""), .n3 = ",'ready':false,'routes':{'hash':'b'}"},
+        {"routes_differ", .all = ROUTES(""), .n3 = ",'routes':{'hash':'b'}"},
+        {"routes_differ", .all = ROUTES(""), .others = EDGE("'mqtt':{}")},
+        {"routes_differ", .all = ",'mqtt':{}", .n3 = ROUTES("")},
+        {"upgrade_needed", .all = ",'routes':{'hash':'a','needs_upgrade':true}"},
+    };
+    expect_codes(t, DUN_COUNT(t));
+}
+
+static void a_peer_names_its_most_urgent_route(void **state)
+{
+    (void)state;
+    static const struct {
+        struct example cluster;
+        const char *reason;
+    } t[] = {
+        {{"route_stalled",
+          .n3 = ROUTES("{'name':'a','holds':true,'stalled_s':12,'why':'no topic'}")},
+         "the route a has been stalled at n3 for 12 s: no topic"},
+        {{"route_stalled", .n3 = ROUTES("{'name':'a','holds':true,'stalled_s':10,'why':'down'},"
+                                        "{'name':'b','holds':true,'stalled_s':11,'lasts_s':130},"
+                                        "{'name':'c','holds':true,'stalled_s':12,'lasts_s':900}")},
+         "the route b has been stalled at n3 for 11 s (likewise 2 more routes), and the memory "
+         "for its backlog lasts about 2 min; for a: down"},
+        {{"route_stalled", .others = EDGE("'ready':true" ROUTES("{'name':'a','stalled_s':10}"))},
+         "the route a has been stalled at e1 for 10 s, so that peer's devices cannot publish to "
+         "it"},
+        {{"route_loss", .n3 = ROUTES("{'name':'a','holds':true,'losses':1,'loss_age_s':599},"
+                                     "{'name':'b','holds':true,'losses':3}")},
+         "the route b, which n3 holds, lost messages 0 s ago (likewise 1 more route)"},
+    };
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct health v;
+        expect_codes(&t[i].cluster, 1);
+        judge(&t[i].cluster, &v);
+        const struct finding_list *list = &v.findings.of[findings_worst(&v.findings)];
+        assert_int_equal(list->count, 1);
+        assert_true(dun_slice_is(dun_buf_view(&list->at->reason), t[i].reason));
+        health_deinit(&v);
+    }
+}
+
 static void dead_edges_are_an_outage_if_clients_have_no_other_way(void **state)
 {
     (void)state;
@@ -306,6 +359,8 @@ int main(void)
         cmocka_unit_test(a_missing_voter_has_the_word_of_each_peer_that_misses_it),
         cmocka_unit_test(settings_that_do_not_fit_together),
         cmocka_unit_test(what_a_peer_reports_of_itself),
+        cmocka_unit_test(routes_that_differ_or_need_the_upgrade),
+        cmocka_unit_test(a_peer_names_its_most_urgent_route),
         cmocka_unit_test(dead_edges_are_an_outage_if_clients_have_no_other_way),
         cmocka_unit_test(a_thousand_edges_are_counted_at_a_voter_and_at_an_edge),
         cmocka_unit_test(the_codes_are_ordered_by_level),

@@ -8,6 +8,7 @@ import { follow } from './feed.js';
 import { showEvents, showHealth } from './health.js';
 import { showNamespaces } from './namespaces.js';
 import { initPeers, showPeers } from './peers.js';
+import { showRoutes } from './routes.js';
 import { showSessions } from './sessions.js';
 import { initValues, showValues } from './values.js';
 
@@ -21,6 +22,7 @@ function draw() {
   showPeers(cluster);
   showCharts(cluster);
   showEvents(cluster);
+  showRoutes(cluster);
   showNamespaces(cluster);
 }
 

@@ -1,0 +1,85 @@
+/* transport/health/rules_routes.c: the routes between MQTT and Kafka.
+ * A peer has each finding only once, so that names one route, and counts the others. */
+#include "transport/health/rules.h"
+
+#include <inttypes.h>
+
+enum { LOSS_RECENT_S = 600 }; /* as CORE_OWED_RECENT_MS */
+
+static void append_others(struct finding *found, uint32_t count)
+{
+    if (count > 1)
+        dun_buf_printf(&found->reason, " (likewise %u more route%s)", count - 1,
+                       count == 2 ? "" : "s");
+}
+
+static void judge_stalls(const struct peer_facts *p, struct findings *all)
+{
+    struct route_report r, first = {0}, named = {0};
+    uint32_t count = 0;
+    for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
+        if (r.stalled_s == 0) continue;
+        if (count++ == 0) named = first = r;
+        if (r.lasts_s != 0 && (named.lasts_s == 0 || r.lasts_s < named.lasts_s)) named = r;
+    }
+    if (count == 0) return;
+    struct finding *found = facts_note(all, FINDING_ROUTE_STALLED, p,
+                                       "the route %.*s has been stalled at %.*s for %" PRIu64 " s",
+                                       TEXT(named.name), TEXT(p->name), named.stalled_s);
+    if (found == NULL) return;
+    append_others(found, count);
+    if (!named.holds) dun_buf_str(&found->reason, ", so that peer's devices cannot publish to it");
+    if (named.lasts_s != 0) {
+        bool is_long = named.lasts_s >= 120;
+        dun_buf_printf(&found->reason,
+                       ", and the memory for its backlog lasts about %" PRIu64 " %s",
+                       is_long ? named.lasts_s / 60 : named.lasts_s, is_long ? "min" : "s");
+    }
+    if (named.why.len != 0)
+        dun_buf_printf(&found->reason, ": %.*s", TEXT(named.why));
+    else if (first.why.len != 0) /* a report explains only its first stalls */
+        dun_buf_printf(&found->reason, "; for %.*s: %.*s", TEXT(first.name), TEXT(first.why));
+}
+
+static void judge_losses(const struct peer_facts *p, struct findings *all)
+{
+    struct route_report r, last = {0};
+    uint32_t count = 0;
+    for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
+        if (r.losses == 0 || r.loss_age_s >= LOSS_RECENT_S) continue;
+        if (count++ == 0 || r.loss_age_s < last.loss_age_s) last = r;
+    }
+    if (count == 0) return;
+    struct finding *found =
+        facts_note(all, FINDING_ROUTE_LOSS, p,
+                   "the route %.*s, which %.*s holds, lost messages %" PRIu64 " s ago",
+                   TEXT(last.name), TEXT(p->name), last.loss_age_s);
+    if (found != NULL) append_others(found, count);
+}
+
+/* A peer without MQTT needs no routes, and a silent one has no "mqtt" either. */
+static void judge_difference(const struct peer_facts *p, const struct peer_facts *usual,
+                             struct findings *all)
+{
+    struct dun_slice hash = p->report.routes.hash;
+    if (!p->is_ready || dun_slice_eq(hash, usual->report.routes.hash)) return;
+    if (hash.len != 0)
+        facts_note(all, FINDING_ROUTES_DIFFER, p, "%.*s and %.*s have different routes",
+                   TEXT(p->name), TEXT(usual->name));
+    else if (p->report.mqtt.json.len != 0)
+        facts_note(all, FINDING_ROUTES_DIFFER, p, "%.*s serves MQTT without the routes of %.*s",
+                   TEXT(p->name), TEXT(usual->name));
+}
+
+void judge_routes(const struct facts *f, struct health *v)
+{
+    const struct peer_facts *end = f->peers + f->count, *usual = f->peers;
+    while (usual < end && (!usual->is_ready || usual->report.routes.hash.len == 0))
+        usual++;
+    for (const struct peer_facts *p = f->peers; p < end; p++) {
+        if (p->is_other && f->from_voter.len > 0) continue; /* the voter has judged it */
+        judge_stalls(p, &v->findings);
+        judge_losses(p, &v->findings);
+        if (usual < end) judge_difference(p, usual, &v->findings);
+    }
+}

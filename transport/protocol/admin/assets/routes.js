@@ -1,0 +1,27 @@
+// The routes between MQTT and Kafka, as their holders report them.
+import { byId, el, heading, table, update } from './dom.js';
+import { age, number } from './format.js';
+
+/** @param {import('./feed.js').Route & { holder: string }} route */
+function rowOf({ name, way, holder, lag = 0, losses = 0, loss_age_s = 0, stalled_s, why }) {
+  return [
+    el('span.name', {}, name),
+    stalled_s ? el('span.pill.warning', { title: why }, `stalled for ${age(stalled_s)}`) : el('span.pill.ok', {}, 'running'),
+    way,
+    holder,
+    number(lag),
+    number(losses),
+    losses > 0 ? `${age(loss_age_s)} ago` : '–',
+  ];
+}
+
+/** @param {import('./feed.js').Cluster} cluster */
+export function showRoutes({ peers }) {
+  const routes = peers
+    .flatMap(({ name, report }) => (report?.routes?.at ?? []).map((route) => ({ ...route, holder: name })))
+    .filter(({ holds }) => holds)
+    .sort((a, b) => a.name.localeCompare(b.name));
+  const columns = ['Route', 'State', 'Way', 'Holder', 'Lag#', 'Losses#', 'Last loss'];
+  byId('routes').hidden = routes.length === 0;
+  update(byId('routes'), heading('Routes', 'between MQTT and Kafka'), table(columns, routes.map(rowOf)));
+}
