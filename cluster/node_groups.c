@@ -244,7 +244,7 @@ static struct dun_blob *clean_sessions(struct node *n, uint32_t group, uint64_t 
                                          .ctx = n,
                                          .now_ms = groups_stamp(&n->groups),
                                          .clock_ms = clock_ms,
-                                         .has_all_voters = groups_missing(&n->groups) == 0,
+                                         .has_all_voters = n->peers.hears_all,
                                          .silence_ms = has_leaves ? peer_silence_ms : NULL};
     struct dun_buf *op = local_scratch(&n->local);
     /* A primary that is cut off takes all others for dead. */

@@ -284,6 +284,7 @@ void contact_refresh(struct peers *peers)
     }
     shared->contact = heard > peers->groups->voters.count / 2;
     peers->hears_majority = prompt > peers->groups->voters.count / 2;
+    peers->hears_all = prompt == peers->groups->voters.count;
     shared->reaches[shared->replicas.self] = reaches | (uint64_t)shared->contact
                                                            << shared->replicas.self;
     refresh_awaited(peers);

@@ -108,6 +108,7 @@ struct peers {
     /* We serve clients only while a majority has echoed our packets within CONTACT_LOST_MS. This
      * timeout is fixed. The groups use shared->contact, whose timeout grows on slow links. */
     bool hears_majority;
+    bool hears_all;            /* of the voters; it counts only with hears_majority */
     uint64_t first_contact_ms; /* when we were first in contact with a majority */
     uint64_t wanted_ms;        /* when a replica last said that we are, or are to be, a voter */
     uint64_t claimed_ms;       /* when a peer unknown to the gossip last said that we are a voter */

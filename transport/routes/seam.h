@@ -18,7 +18,7 @@ struct hub_routes {
                        const struct route_message *m);
     uint64_t publish_room; /* bytes that each direct route may hold */
     /* Appends a JSON object for the peer's report; see status.h. */
-    void (*report)(void *ctx, struct dun_buf *out);
+    void (*report)(void *ctx, size_t room, struct dun_buf *out);
     void (*metrics)(void *ctx, struct dun_buf *out);
 };
 

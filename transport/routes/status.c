@@ -13,31 +13,45 @@ static const char *way_of(const struct route *r)
     return r->imports ? "import" : r->is_direct ? "direct" : "export";
 }
 
+static void write_entry(struct json_arr *list, const struct route *r, const struct route_status *s,
+                        bool has_why)
+{
+    struct json_obj o = json_arr_object(list);
+    json_obj_str(&o, "name", r->name);
+    json_obj_str(&o, "way", way_of(r));
+    json_obj_bool(&o, "holds", s->holds);
+    json_obj_u64(&o, "lag", s->lag);
+    json_obj_u64(&o, "losses", s->losses);
+    json_obj_u64(&o, "loss_age_s", s->loss_age_s);
+    json_obj_u64(&o, "stalled_s", s->stalled_s);
+    json_obj_u64(&o, "lasts_s", s->lasts_s);
+    if (has_why) json_obj_text(&o, "why", dun_slice_str(s->why));
+    json_obj_end(&o);
+}
+
 void route_status_write(const struct route_table *t, const struct route_status *all,
-                        bool needs_upgrade, struct dun_buf *out)
+                        bool needs_upgrade, size_t room, struct dun_buf *out)
 {
     char hash[17];
+    size_t end = out->len + room;
     uint32_t whys = 0;
     struct json_obj routes = json_obj_begin(out);
     (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)route_table_hash(t));
     json_obj_str(&routes, "hash", hash);
     json_obj_bool(&routes, "needs_upgrade", needs_upgrade);
     struct json_arr list = json_obj_array(&routes, "at");
-    for (uint32_t i = 0; i < t->count; i++) {
-        const struct route_status *s = &all[i];
-        if (!s->holds && s->stalled_s == 0) continue;
-        struct json_obj o = json_arr_object(&list);
-        json_obj_str(&o, "name", t->at[i].name);
-        json_obj_str(&o, "way", way_of(&t->at[i]));
-        json_obj_bool(&o, "holds", s->holds);
-        json_obj_u64(&o, "lag", s->lag);
-        json_obj_u64(&o, "losses", s->losses);
-        json_obj_u64(&o, "loss_age_s", s->loss_age_s);
-        json_obj_u64(&o, "stalled_s", s->stalled_s);
-        json_obj_u64(&o, "lasts_s", s->lasts_s);
-        if (s->stalled_s != 0 && whys++ < WHYS_MAX) json_obj_text(&o, "why", dun_slice_str(s->why));
-        json_obj_end(&o);
-    }
+    for (int urgency = 2; urgency >= 0; urgency--)
+        for (uint32_t i = 0; i < t->count; i++) {
+            const struct route_status *s = &all[i];
+            const struct json_arr before = list;
+            size_t len = out->len;
+            if ((s->stalled_s != 0 ? 2 : s->losses != 0) != urgency || (!s->holds && urgency != 2))
+                continue;
+            write_entry(&list, &t->at[i], s, urgency == 2 && whys++ < WHYS_MAX);
+            if (out->len <= end) continue;
+            out->len = len;
+            list = before;
+        }
     json_arr_end(&list);
     json_obj_end(&routes);
 }
@@ -47,14 +61,17 @@ void route_status_write_metrics(const struct route_table *t, const struct route_
 {
 #define AT(member) PROM_AT(struct route_status, member), PROM_ONE
     static const struct prom_row rows[] = {
-        {"held", "1 if this peer holds the route.", AT(holds)},
-        {"lag", "Messages or records that the route has yet to move, at its holder.", AT(lag)},
-        {"records_total", "Records that this peer has written to Kafka or imported.", AT(records)},
-        {"losses", "Losses that the route has reported since it began, at its holder.", AT(losses)},
-        {"stalled_seconds", "For how long the route has been unable to work at this peer.",
+        {"route_held", "1 if this peer holds the route.", AT(holds)},
+        {"route_lag", "Messages or records that the route has yet to move, at its holder.",
+         AT(lag)},
+        {"route_records_total", "Records that this peer has written to Kafka or imported.",
+         AT(records)},
+        {"route_losses", "Losses that the route has reported since it began, at its holder.",
+         AT(losses)},
+        {"route_stalled_seconds", "For how long the route has been unable to work at this peer.",
          AT(stalled_s)}};
 #undef AT
-    struct prom p = {.b = out, .prefix = "dunlin_route_"};
+    struct prom p = {.b = out, .prefix = "dunlin_"};
     for (const struct prom_row *row = rows; row < rows + DUN_COUNT(rows); row++) {
         prom_family(&p, row->name, row->help);
         for (uint32_t i = 0; i < t->count; i++) {

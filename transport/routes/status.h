@@ -8,7 +8,7 @@
 #include "transport/routes/table.h"
 
 enum {
-    ROUTE_WHY_MAX = 200,
+    ROUTE_WHY_MAX = 320,
     ROUTE_STALL_MS = 10000 /* Kafka may need 8 s for a new leader, so less is no trouble */
 };
 
@@ -25,9 +25,9 @@ struct route_status {
     char why[ROUTE_WHY_MAX];
 };
 
-/* @all has an entry for each route of @t. */
+/* @all has an entry for each route of @t. Beyond about @room bytes, healthy routes are left out first. */
 void route_status_write(const struct route_table *t, const struct route_status *all,
-                        bool needs_upgrade, struct dun_buf *out);
+                        bool needs_upgrade, size_t room, struct dun_buf *out);
 void route_status_write_metrics(const struct route_table *t, const struct route_status *all,
                                 struct dun_buf *out);
 

@@ -72,7 +72,7 @@ story('an export waits for its topic, and goes on when its holder is killed', as
 });
 
 story('an export reports what it cannot deliver, and the next record tells of the gap', async () => {
-  const { peers } = await start({ to_kafka: [{ name: 'tight', filter: 'tight/#', topic: 'tight' }] }, { peers: 1, tree: { max_memory: '1MiB' } });
+  const { peers } = await start({ to_kafka: [{ name: 'tight', filter: 'tight/#', topic: 'tight' }] }, { peers: 1, tree: { max_memory: '1MiB' }, config: { store: { max_message_size: '32KiB' } } });
   const device = await mqttClient(peers[0]);
   await publishAll(device, 'tight/a', 3000, (i) => `${i}`.padEnd(500));
   await lossesReach(peers, 'tight', 1);

@@ -521,6 +521,15 @@ static void unused_export(struct world *w)
 {
     struct bridge *b = start(w, NO_CAUSE);
     b->has_load = b->has_export = false;
+    if (w->seed % 2 == 0) {
+        /* The voter that is away may be the only one that has the route in its file. */
+        stop_routes(&b->voters[2]);
+        world_kill(w, "2");
+        run(b, ROUTE_UNUSED_MS + 5000);
+        world_restart(w, "2");
+        start_routes(b, 2);
+        run_until_ready(b);
+    }
     world_run(w, ROUTE_UNUSED_MS - 5000);
     expect_routes(b, true);
     world_run(w, 15000);

@@ -261,7 +261,10 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     }
     if (h->ops.routes != NULL) {
         json_obj_key(&o, "routes");
-        h->ops.routes->report(h->ops.routes->ctx, b);
+        /* Other peers ignore a report that is too long, and the edges need their part too. */
+        size_t used = b->len - begin + STATUS_REPORT_MAX / 8;
+        h->ops.routes->report(h->ops.routes->ctx,
+                              used < STATUS_REPORT_MAX ? STATUS_REPORT_MAX - used : 0, b);
     }
     if (n->voter) append_edges(h, b->len - begin, &o);
     json_obj_end(&o);

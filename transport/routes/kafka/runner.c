@@ -120,7 +120,7 @@ static const struct kafka_status *ask_producer(struct route_runner *r, struct ro
     r->of_producer->why[0] = '\0';
     producer_status(w->producer, r->of_producer);
     if (out->why[0] == '\0')
-        (void)snprintf(out->why, sizeof out->why, "%.199s", r->of_producer->why);
+        (void)snprintf(out->why, sizeof out->why, "%.319s", r->of_producer->why);
     return r->of_producer;
 }
 

@@ -105,7 +105,7 @@ bool route_topics_explain(struct route_topics *t, uint32_t index, uint64_t now_m
     why[0] = '\0';
     if (!route_topics_reach_kafka(t, now_ms, SILENT_MS)) {
         trouble_text(&t->client.trouble, text);
-        (void)snprintf(why, ROUTE_WHY_MAX, "Kafka is not reached: %.170s",
+        (void)snprintf(why, ROUTE_WHY_MAX, "Kafka is not reached: %.290s",
                        text[0] != '\0' ? text : "start the brokers, or correct kafka.brokers");
     } else if (fault_of(atomic_load(&topic->err)) == FAULT_NO_TOPIC) {
         (void)snprintf(why, ROUTE_WHY_MAX, "Kafka has no topic %.100s; %s", name,
