@@ -155,7 +155,8 @@ struct import_check import_ask(const struct route_import *in, const struct route
     /* The records' own times allow for a producer's clock, and leave the anchor of a quiet partition alone. */
     uint64_t ms = p->newest_ms != 0 ? p->newest_ms + 1 : p->position.anchor_ms;
     if (ms == 0 || ms > now->wall_ms) ms = now->wall_ms;
-    return (struct import_check){.before = p->position, .new_anchor_ms = ms};
+    return (struct import_check){
+        .before = p->position, .new_anchor_ms = ms, .follows_records = p->newest_ms != 0};
 }
 
 /* Returns where a partition goes on whose log has changed below its position. */
@@ -163,7 +164,8 @@ static uint64_t next_in_other_log(const struct import_check *c, bool has_younger
 {
     if (c->was_missing) return (uint64_t)c->begin;
     /* The older records may be what a truncation has left, and none may be imported twice. */
-    return (uint64_t)(has_younger ? c->at_anchor : c->end);
+    if (has_younger) return (uint64_t)c->at_anchor;
+    return (uint64_t)(c->follows_records && c->at_new_anchor >= 0 ? c->at_new_anchor : c->end);
 }
 
 bool import_apply_check(struct route_import *in, const struct route_moment *now, uint32_t partition,

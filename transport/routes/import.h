@@ -36,8 +36,9 @@ struct import_check {
     struct route_position before; /* when it was asked */
     uint64_t new_anchor_ms;
     int64_t begin, end, at_anchor, at_new_anchor;
-    bool was_missing; /* Kafka has lacked the topic since the last check */
-    bool is_read;     /* records may be waiting that Kafka no longer has */
+    bool follows_records; /* the new anchor is younger than the records that this holder has read */
+    bool was_missing;     /* Kafka has lacked the topic since the last check */
+    bool is_read;         /* records may be waiting that Kafka no longer has */
 };
 
 /* Call it when the holder has taken the route. */

@@ -148,7 +148,7 @@ story('while Kafka is stopped, devices notice nothing, and the export then deliv
     while (sent <= due) device.send({ cmd: 'publish', topic: 'outage', payload: `${sent++}`.padEnd(200), qos: 0 });
   }
   assert.equal(await device.publish('outage', `${sent++}`), 0);
-  const stall = await until('the stall is reported', SOON, async () => (await peers[1].status()).findings?.find((f) => f.code === 'route_stalled'));
+  const stall = await until('the stall is reported', SOON, async () => (await peers[1].status()).health.findings.find((f) => f.code === 'route_stalled'));
   t.diagnostic(JSON.stringify(stall));
   await kafka.restart();
   await drained(peers, 'outage');

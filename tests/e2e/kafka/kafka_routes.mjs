@@ -62,7 +62,7 @@ story('an export waits for its topic, and goes on when its holder is killed', as
   const device = await mqttClient(peers.find((peer) => peer !== holder));
   await publishAll(device, 'late/a', 2000, (i) => `${i}`);
   await until('the missing topic is reported', SOON, async () => {
-    const { findings = [] } = await holder.status();
+    const { findings } = (await holder.status()).health;
     return findings.some((f) => f.code === 'route_stalled' && /no topic late/.test(JSON.stringify(f)));
   }, { every: 200 });
   await holder.kill();

@@ -17,6 +17,8 @@ enum {
     TRUST_MS =
         400, /* Nobody can create a topic again and fill it within so long, without an error. */
     ACTIVE_MS = 1000,
+    PATIENCE_MS = 4000, /* for a record that Kafka has; it doubles, since the link may be slow */
+    PATIENCE_MS_MAX = 256000,
     BATCH = 1024
 };
 
@@ -29,6 +31,7 @@ struct read_partition {
     uint64_t active_ms;  /* when a record last came */
     uint64_t failing_ms; /* since when it has had errors and no record or end; 0: it has none */
     uint64_t end, start; /* `start` is where a new route would begin */
+    uint64_t behind_ms;  /* since when Kafka has records of which none has come; or 0 */
     uint32_t times_missing;
     bool is_asked, is_read, has_start;
 };
@@ -44,6 +47,9 @@ struct route_reader {
     rd_kafka_topic_t *handle;
     rd_kafka_queue_t *queue;
     rd_kafka_message_t *held; /* waits for a check */
+    bool is_drained;          /* the queue was empty at the last look */
+    bool needs_client;        /* a new one */
+    uint64_t patience_ms;
     struct route_record record;
     bool has_begun;          /* the route has had positions, so `start` is out of date */
     char why[ROUTE_WHY_MAX]; /* of the last error */
@@ -64,6 +70,7 @@ static bool open_client(struct route_reader *r)
     if (conf == NULL) return false;
     conf_set_u64(conf, "queued.max.messages.kbytes", r->memory / 2 / 1024);
     conf_set_u64(conf, "queued.min.messages", r->memory / 1024);
+    conf_default(conf, o, "topic.metadata.refresh.interval.ms", 10000);
     conf_default(conf, o, "fetch.wait.max.ms", 100);
     conf_default(conf, o, "fetch.error.backoff.ms", 100);
     if (conf_get_u64(conf, "message.max.bytes") <= r->memory / 4)
@@ -86,7 +93,7 @@ static void stop_reading(struct route_reader *r, uint32_t id)
     }
     if (r->partitions[id].is_read) rd_kafka_consume_stop(r->handle, (int32_t)id);
     r->partitions[id].is_read = false;
-    r->partitions[id].trusted_ms = 0;
+    r->partitions[id].trusted_ms = r->partitions[id].behind_ms = 0;
 }
 
 static void fail(struct route_reader *r, const struct route_moment *now, uint32_t id,
@@ -99,6 +106,17 @@ static void fail(struct route_reader *r, const struct route_moment *now, uint32_
     if (p->failing_ms == 0) p->failing_ms = now->now_ms;
     p->due_ms = now->now_ms + CHECK_AGAIN_MS;
     stop_reading(r, id);
+}
+
+static void close_client(struct route_reader *r)
+{
+    r->needs_client = false;
+    if (r->client.rk == NULL) return;
+    for (uint32_t i = 0; i < ROUTE_PARTITIONS_MAX; i++)
+        stop_reading(r, i);
+    rd_kafka_queue_destroy(r->queue);
+    rd_kafka_topic_destroy(r->handle);
+    kafka_client_destroy(&r->client);
 }
 
 static void end_tenure(struct route_reader *r)
@@ -142,6 +160,18 @@ static void ask(struct route_reader *r, const struct route_moment *now, uint32_t
                                 .life = r->life});
 }
 
+/* librdkafka can cling to what it knew of a partition, and then fetches nothing and reports nothing. */
+static void notice_silence(struct route_reader *r, const struct route_moment *now, uint32_t id)
+{
+    struct read_partition *p = &r->partitions[id];
+    bool is_behind = p->end > r->import.partitions[id].position.next && r->is_drained;
+    if (!is_behind || p->behind_ms == 0) p->behind_ms = is_behind ? now->now_ms : 0;
+    if (!is_behind || now->now_ms - p->behind_ms < r->patience_ms) return;
+    if (r->patience_ms < PATIENCE_MS_MAX && !r->needs_client) r->patience_ms *= 2;
+    r->needs_client = true;
+    fail(r, now, id, "Kafka has records, but sends none");
+}
+
 static void follow_check(struct route_reader *r, const struct route_moment *now, uint32_t id)
 {
     struct read_partition *p = &r->partitions[id];
@@ -149,10 +179,16 @@ static void follow_check(struct route_reader *r, const struct route_moment *now,
     p->check.was_missing = times_missing != p->times_missing;
     p->check.is_read = p->is_read;
     p->times_missing = times_missing;
-    if (import_apply_check(&r->import, now, id, &p->check)) stop_reading(r, id);
+    if (import_apply_check(&r->import, now, id, &p->check)) {
+        r->needs_client |= p->is_read || p->check.was_missing;
+        stop_reading(r, id);
+    }
     /* A slow broker's answer must still leave time to import. */
     p->trusted_ms = now->now_ms + TRUST_MS;
-    if (p->is_read) return;
+    if (p->is_read) {
+        notice_silence(r, now, id);
+        return;
+    }
     int64_t next = (int64_t)r->import.partitions[id].position.next;
     p->is_read =
         open_client(r) && rd_kafka_consume_start_queue(r->handle, (int32_t)id, next, r->queue) == 0;
@@ -198,6 +234,7 @@ static bool check_partitions(struct route_reader *r, const struct route_moment *
 {
     for (struct offsets_query q; offsets_take(r->offsets, &q);)
         take_answer(r, now, &q);
+    if (r->needs_client) close_client(r);
     if (r->import.holder->holds && r->import.count == 0) place_new_route(r);
     for (uint32_t i = 0, count = partition_count(r); i < count; i++)
         if (is_check_due(r, &r->partitions[i], now->now_ms)) ask(r, now, i);
@@ -241,7 +278,8 @@ static bool take_held(struct route_reader *r, const struct route_moment *now,
         /* The markers of transactions take offsets, so an end may lie beyond the position. */
         uint64_t next = (uint64_t)m->offset + !is_end;
         bool is_new = next > r->import.partitions[id].position.next;
-        p->failing_ms = 0;
+        p->failing_ms = p->behind_ms = 0;
+        r->patience_ms = is_end ? r->patience_ms : PATIENCE_MS;
         if (is_new) p->active_ms = now->now_ms;
         if (is_new && now->now_ms >= p->trusted_ms) return false;
         if (!is_end) read_record(&r->record, m);
@@ -264,7 +302,8 @@ static bool import_batch(struct route_reader *r, const struct route_moment *now,
     uint32_t count = 0;
     for (; count < BATCH && import_has_room(&r->import); count++) {
         if (r->held == NULL) r->held = rd_kafka_consume_queue(r->queue, count == 0 ? wait_ms : 0);
-        if (r->held == NULL) return true;
+        r->is_drained = r->held == NULL;
+        if (r->is_drained) return true;
         if (!take_held(r, now, cluster)) break;
     }
     return count != 0;
@@ -329,18 +368,14 @@ struct route_reader *route_reader_create(struct route_holder *holder, struct rou
     r->topic = &topics->at[index];
     r->offsets = offsets_create(&topics->client);
     r->memory = memory;
+    r->patience_ms = PATIENCE_MS;
     return r;
 }
 
 void route_reader_destroy(struct route_reader *r)
 {
-    end_tenure(r);
+    close_client(r);
     offsets_destroy(r->offsets);
-    if (r->client.rk != NULL) {
-        rd_kafka_queue_destroy(r->queue);
-        rd_kafka_topic_destroy(r->handle);
-        kafka_client_destroy(&r->client);
-    }
     route_record_deinit(&r->record);
     dun_buf_deinit(&r->import.buffer);
     dun_free(r);
