@@ -245,6 +245,7 @@ static struct dun_blob *clean_sessions(struct node *n, uint32_t group, uint64_t 
                                          .now_ms = groups_stamp(&n->groups),
                                          .clock_ms = clock_ms,
                                          .has_all_voters = n->peers.hears_all,
+                                         .log = n->local.config.log,
                                          .silence_ms = has_leaves ? peer_silence_ms : NULL};
     struct dun_buf *op = local_scratch(&n->local);
     /* A primary that is cut off takes all others for dead. */

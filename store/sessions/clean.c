@@ -91,6 +91,14 @@ bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions
                                              ? end_connections(gone, judge, &commands)
                                              : name_due(&t->states, judge->clock_ms, &commands);
     if (named == NULL && unused == NULL) return false;
+    if (named == NULL) {
+        struct dun_slice route = dun_blob_text(unused->name);
+        dun_log(judge->log, DUN_LOG_WARN,
+                "route_dropped route=%.*s messages=%llu why=\"no voter has this export any more, "
+                "so Kafka will not get what waited for it\"",
+                (int)route.len, (const char *)route.data,
+                (unsigned long long)backlog_claim_lag(&unused->claim, 0, 0).messages);
+    }
     struct dun_slice root =
         named != NULL ? session_key_of(named).root : session_route_drop(unused, &commands);
 

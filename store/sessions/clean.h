@@ -7,6 +7,7 @@
 #ifndef DUN_STORE_SESSIONS_CLEAN_H
 #define DUN_STORE_SESSIONS_CLEAN_H
 
+#include "base/log.h"
 #include "store/store.h"
 
 enum { SESSIONS_GRACE_MS = 5000 /* for which a peer must have been gone */ };
@@ -18,7 +19,8 @@ struct sessions_judge {
     uint64_t clock_ms; /* the time that the group's next operation would get */
     /* Returns how long ago that boot last showed a sign of life. NULL: the cluster lacks FORMAT_WINDOWS. */
     uint64_t (*silence_ms)(const void *ctx, const char *peer, uint64_t boot);
-    bool has_all_voters; /* it is in contact with each of them */
+    bool has_all_voters;       /* it is in contact with each of them */
+    const struct dun_log *log; /* may be NULL */
 };
 
 /* Appends an operation to the empty @op, or returns false if nothing is due. Call it at least once a second

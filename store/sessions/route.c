@@ -1,5 +1,6 @@
 /* store/sessions/route.c: what the holders of routes read; see the header. */
 #include "store/group.h"
+#include "store/pattern.h"
 #include "store/retention/share.h"
 #include "store/sessions/route_table.h"
 #include "store/tree.h"
@@ -32,6 +33,18 @@ struct route_lag store_route_lag(const struct store *s, struct route_key key)
     limit = limit / 4 * 3;
     return (struct route_lag){lag.messages, lag.bytes, age_ms,
                               limit > lag.bytes ? limit - lag.bytes : 0};
+}
+
+bool store_route_would_drop(const struct store *s, struct route_key key, struct dun_slice filter)
+{
+    const struct session_route *route = find_route(s, key);
+    struct dun_buf old = {0};
+    if (backlog_claim_lag(&route->claim, 0, 0).messages == 0) return false;
+    dun_buf_slice(&old, key.root);
+    dun_buf_slice(&old, dun_blob_text(route->source));
+    bool keeps_all = pattern_contains(filter, dun_buf_view(&old));
+    dun_buf_deinit(&old);
+    return !keeps_all;
 }
 
 uint32_t store_route_read(const struct store *s, struct route_key key, uint64_t seq,

@@ -67,6 +67,8 @@ struct route_key {
 
 struct route_view store_route(const struct store *s, struct route_key key);
 struct route_lag store_route_lag(const struct store *s, struct route_key key); /* of an export */
+/* Returns true if a claim with @filter, which has its root, may drop messages that an export is owed. */
+bool store_route_would_drop(const struct store *s, struct route_key key, struct dun_slice filter);
 /* Fills @out with the messages of an export after @seq, each with a reference. Returns their number. */
 uint32_t store_route_read(const struct store *s, struct route_key key, uint64_t seq,
                           struct store_msg **out, uint32_t max);

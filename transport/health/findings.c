@@ -74,8 +74,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                            "store.max_memory or the namespace's max_memory; if another namespace "
                            "fills the store, give that one a max_memory"},
     [FINDING_ROUTE_STALLED] = {"route_stalled", LEVEL_WARNING, "routes", "A route is stalled",
-                               "check the brokers, the route's topic and the rights to it; the "
-                               "route then goes on by itself"},
+                               "mend the cause, which route_stalled in that peer's log names for "
+                               "each route; the route then goes on by itself"},
     [FINDING_ROUTE_LOSS] = {"route_loss", LEVEL_WARNING, "routes", "A route has lost messages",
                             "look for route_loss in the holder's log, which says what was lost"},
     [FINDING_VALUES_FULL] =

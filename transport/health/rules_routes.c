@@ -9,8 +9,7 @@ enum { LOSS_RECENT_S = 600 }; /* as CORE_OWED_RECENT_MS */
 static void append_others(struct finding *found, uint32_t count)
 {
     if (count > 1)
-        dun_buf_printf(&found->reason, " (likewise %u more route%s)", count - 1,
-                       count == 2 ? "" : "s");
+        dun_buf_printf(&found->reason, " (and %u more route%s)", count - 1, count == 2 ? "" : "s");
 }
 
 static void judge_stalls(const struct peer_facts *p, struct findings *all)

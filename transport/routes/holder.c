@@ -63,14 +63,22 @@ void holder_save(struct route_holder *h, const struct route_moment *now, struct 
     submit_entry(h, &e, ++h->number);
 }
 
+static void log_loss(struct route_holder *h, const struct route_moment *now, const char *where,
+                     const char *why, const char *remedy)
+{
+    h->unlogged++;
+    if (!dun_log_due(&h->loss_log, now->now_ms, LOSS_LOG_MS)) return;
+    dun_log(h->host->log, DUN_LOG_WARN,
+            "route_loss route=%s topic=%s count=%llu %s why=\"%s\" remedy=\"%s\"", h->route->name,
+            h->route->topic, (unsigned long long)h->unlogged, where, why, remedy);
+    h->unlogged = 0;
+}
+
 void holder_report_loss(struct route_holder *h, const struct route_moment *now, const char *where,
                         const char *why, const char *remedy)
 {
     h->losses++;
-    if (dun_log_due(&h->loss_log, now->now_ms, LOSS_LOG_MS))
-        dun_log(h->host->log, DUN_LOG_WARN,
-                "route_loss route=%s topic=%s %s why=\"%s\" remedy=\"%s\"", h->route->name,
-                h->route->topic, where, why, remedy);
+    log_loss(h, now, where, why, remedy);
 }
 
 static bool wants_route(const struct route_holder *h, const struct route_moment *now)
@@ -105,8 +113,19 @@ static void claim(struct route_holder *h, const struct route_moment *now, uint64
                  0);
 }
 
-static enum holder_change take(struct route_holder *h, const struct route_moment *now)
+static enum holder_change take(struct route_holder *h, const struct route_moment *now,
+                               const struct route_state *before)
 {
+    /* The store has counted this one. */
+    if (before->holder[0] != '\0' && before->epoch != h->view.state.epoch && !h->route->imports)
+        log_loss(h, now, "at=claim",
+                 "the namespace has a new epoch, as after a restore, so messages may be gone that "
+                 "Kafka lacked",
+                 "none is needed if that was meant");
+    if (h->drops_backlog)
+        holder_report_loss(h, now, "at=claim",
+                           "the filter has changed while messages of the old one waited for Kafka",
+                           "change a filter only while the route has no lag");
     h->holds = true;
     h->number = 0;
     h->saved_ms = 0;
@@ -135,14 +154,16 @@ enum holder_change holder_look(struct route_holder *h, const struct route_moment
                                                                       : h->started_wall_ms;
     uint64_t first_seq =
         s->holder[0] == '\0' ? store_route_recent(store, h->key, since_ms) : h->view.head;
+    bool is_ours = h->conn != 0 && s->conn == h->conn;
+    if (!is_ours)
+        h->drops_backlog = store_route_would_drop(store, h->key, dun_slice_str(h->route->filter));
     h->host->unlock(h->host->ctx, h->key.group);
 
     if (h->changed_ms == 0 || s->conn != before.conn || s->number != before.number)
         h->changed_ms = now->now_ms;
-    bool is_ours = h->conn != 0 && s->conn == h->conn;
     if (h->holds)
         return is_ours && s->refusal == DUN_OK && s->epoch == h->view.epoch ? HOLDER_SAME : lose(h);
-    if (is_ours) return take(h, now);
+    if (is_ours) return take(h, now, &before);
     if (now->now_ms >= h->claim_due_ms && wants_route(h, now)) claim(h, now, first_seq);
     return HOLDER_SAME;
 }

@@ -45,11 +45,13 @@ struct route_holder {
     struct dun_prng prng;
     struct route_view view; /* as of the last holder_look() */
     bool holds;
-    uint64_t conn;   /* also while it claims; otherwise 0 */
-    uint64_t number; /* of its last operation */
-    uint64_t losses; /* that it has yet to save */
+    bool drops_backlog; /* its claim changes the filter of an export that has a backlog */
+    uint64_t conn;      /* also while it claims; otherwise 0 */
+    uint64_t number;    /* of its last operation */
+    uint64_t losses;    /* that it has yet to save */
     uint64_t started_wall_ms, changed_ms, claim_due_ms, saved_ms;
     struct dun_log_throttle loss_log;
+    uint64_t unlogged; /* losses since its last line */
 };
 
 enum holder_change { HOLDER_SAME, HOLDER_TOOK, HOLDER_LOST };

@@ -214,6 +214,8 @@ struct route_import_result route_message_of(const struct route *r,
     buffer->len = 0;
     struct route_import_result out = {.loss = write_channel(buffer, r, record),
                                       .keeps = r->retains && !deletes};
+    /* A deletion is never stale, since the value would stay without it. */
+    if (deletes) age_ms = 0;
     if (r->expiry_ms != 0 && age_ms >= r->expiry_ms) out.loss = "a record is older than expiry";
     if (out.loss != NULL) return out;
     if (r->expiry_ms != 0) out.expiry_s = (uint32_t)((r->expiry_ms - age_ms + 999) / 1000);

@@ -19,7 +19,7 @@ struct route_status {
     uint64_t losses;  /* since the route began, at all its holders */
     uint64_t loss_age_s;
     uint64_t stalled_s; /* for how long it has been unable to work; 0 below ROUTE_STALL_MS */
-    /* Of a stalled export: in about so long its backlog fills the memory. 0: it does not grow. */
+    /* Of a stalled export: in about so long its backlog fills the memory. 0: not within a day. */
     uint64_t lasts_s;
     /* Of a stall, with the remedy. So that a report stays small, only its first two entries have it. */
     char why[ROUTE_WHY_MAX];

@@ -113,7 +113,7 @@ story('through kills and freezes, nothing acknowledged is lost and nothing is im
 
   await until('all records are imported', 2 * SOON, async () => (await Promise.all(keys.map(imported))).every((got) => got.length >= rounds), { every: 500 });
   for (const key of keys.slice(1)) assert.deepEqual(await imported(key), range(rounds), key);
-  assert.deepEqual((await imported(keys[0])).toSorted((a, b) => a - b), range(rounds));
+  assert.deepEqual((await imported(keys[0])).sort((a, b) => a - b), range(rounds));
 
   const loaded = await until('all messages are exported', 2 * SOON, async () => {
     const values = firstCopies(await kafka.consume(load));
@@ -152,6 +152,10 @@ story('while Kafka is stopped, devices notice nothing, and the export then deliv
   t.diagnostic(JSON.stringify(stall));
   await kafka.restart();
   await drained(peers, 'outage');
-  assert.deepEqual(firstCopies(await kafka.consume(topic)).get('outage').map(Number), range(sent));
+  // One answer with all records would take the tool minutes.
+  const { partition, end } = (await kafka.describeTopic(topic)).partitions.find((p) => p.end > 0);
+  const pages = [];
+  for (let from = 0; from < end; from += 5000) pages.push(await kafka.consume(topic, { partition, from, count: Math.min(5000, end - from) }));
+  assert.deepEqual(firstCopies(pages.flat()).get('outage').map(Number), range(sent));
   assert.equal(device.isClosed, false);
 });

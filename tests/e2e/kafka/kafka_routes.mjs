@@ -79,15 +79,32 @@ story('an export reports what it cannot deliver, and the next record tells of th
   await kafka.createTopic('tight', { config: { 'max.message.bytes': 10_000 } });
   await device.publish('tight/a', 'x'.repeat(20_000));
   await device.publish('tight/a', 'last');
-  const records = await until('the last record', SOON, async () => {
+  const records = await until('the last record tells of the one before', SOON, async () => {
     const all = await kafka.consume('tight');
-    return all.at(-1)?.value === 'last' && all;
+    return all.some((r) => r.value === 'last' && r.headers['dunlin-gap'] === 'true') && all;
   }, { every: 200 });
-  const firsts = [...new Set(records.map((r) => r.value.trim()))];
-  const from = Number(firsts[0]);
+  // Kafka fails the batches that are sent before the topic's limit is known, so only the positions have the order.
+  const offsetOf = (r) => Number(r.headers['dunlin-position'].split(':')[1]);
+  records.sort((a, b) => offsetOf(a) - offsetOf(b));
+  const values = [...new Set(records.map((r) => r.value.trim()))];
+  const from = Number(values[0]);
   assert.ok(from > 0 && from < 2900, `the oldest are gone, up to ${from}`);
-  assert.deepEqual(firsts.toSorted(), [...range(3000).slice(from).map(String), 'last'].toSorted());
-  assert.deepEqual([records[0], records.at(-1)].map((r) => r.headers['dunlin-gap']), ['true', 'true']);
+  assert.deepEqual(values, [...range(3000).slice(from).map(String), 'last']);
+  assert.equal(records[0].headers['dunlin-gap'], 'true');
+});
+
+story('an export whose filter changes reports the backlog that it drops', async () => {
+  const route = { name: 'moved', filter: 'a/#', topic: 'missing' };
+  const { peers } = await start({ to_kafka: [route] }, { peers: 1, config: { store: { dir: scratchDir() } } });
+  await holderOf(peers, 'moved');
+  await (await mqttClient(peers[0])).publish('a/1', 'waits');
+  await peers[0].terminate();
+  Object.assign(route, { filter: 'b/#', topic: await kafka.createTopic('moved') });
+  await peers[0].start().ready();
+  assert.equal(await lossesReach(peers, 'moved', 1), 1);
+  await peers[0].logged(/route_loss route=moved .*the filter has changed/);
+  await (await mqttClient(peers[0])).publish('b/1', 'next');
+  assert.deepEqual((await read(route.topic, 1)).map((r) => [r.value, r.headers['dunlin-gap']]), [['next', 'true']]);
 });
 
 story('an import waits for a sleeping device, and skips what names no topic', async () => {
@@ -171,14 +188,14 @@ story('an import follows new partitions, a new topic, and deleted records, acros
 });
 
 story('a direct publish passes the tree by, and its PUBACK waits for Kafka', async () => {
-  const gps = await kafka.createTopic('gps', { partitions: 4, config: { 'max.message.bytes': 50_000 } });
+  const gps = await kafka.createTopic('gps', { partitions: 4, config: { 'max.message.bytes': 100_000 } });
   const route = { name: 'gps', filter: 'cars/+/gps', topic: gps, key: '{client}', direct: true };
   const { peers: [n1], edges: [e1] } = await start({ to_kafka: [route] }, { peers: 1, edges: 1, config: { kafka: { max_memory: '16MiB' } } });
   const [car, watcher] = [await mqttClient(e1, { clientId: 'c1' }), await mqttClient(n1)];
   assert.deepEqual(await watcher.subscribe(['cars/1/gps', 'cars/+/gps', '$share/g/cars/+/gps', 'cars/#']), [0x8f, 0x8f, 0x8f, 0]);
   await publishAll(car, 'cars/1/gps', 5000, (i) => `${i}`);
   assert.deepEqual((await kafka.consume(gps)).map((r) => `${r.key} ${r.value}`), range(5000).map((i) => `c1 ${i}`));
-  assert.equal(await car.publish('cars/1/gps', 'x'.repeat(60_000)), 0x97);
+  assert.equal(await car.publish('cars/1/gps', 'x'.repeat(150_000)), 0x97);
   await car.publish('cars/1/gps', 'retained', { retain: true });
   assert.deepEqual(await texts(watcher, 1), ['cars/1/gps retained']);
   assert.equal((await read(gps, 5001)).at(-1).value, 'retained');
@@ -203,5 +220,5 @@ story('a direct publish passes the tree by, and its PUBACK waits for Kafka', asy
   }
   for (const client of [car, flood]) assert.equal((await client.take('puback', { ms: SOON })).reasonCode ?? 0, 0);
   const values = (await kafka.consume(gps)).map((r) => r.value.slice(0, 5));
-  assert.deepEqual(values.filter((v) => v === 'waits' || v === 'yyyyy').toSorted(), ['waits', 'yyyyy']);
+  assert.deepEqual(values.filter((v) => v === 'waits' || v === 'yyyyy').sort(), ['waits', 'yyyyy']);
 });

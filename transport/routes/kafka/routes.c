@@ -49,7 +49,7 @@ static uint64_t share_of(const struct route_table *table, uint64_t memory)
     uint32_t users = table->count;
     for (uint32_t i = 0; i < table->count; i++)
         users += table->at[i].is_direct;
-    return memory / users > SHARE_MIN ? memory / users : SHARE_MIN;
+    return users != 0 && memory / users > SHARE_MIN ? memory / users : SHARE_MIN;
 }
 
 dun_err routes_create(struct routes **out, const struct route_table *table,

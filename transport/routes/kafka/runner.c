@@ -20,6 +20,7 @@ enum {
     KEEP_WITHOUT_KAFKA_MS = 10000,
     TAKE_WITHOUT_KAFKA_MS = 3000,
     REFUSALS_MS = 2000, /* a device that waits for a direct route tries again every second */
+    LASTS_S_MAX = 86400,
     READER_MEMORY_MAX = 32 << 20,
     CLUSTER_TEXT = 17
 };
@@ -149,6 +150,7 @@ static uint64_t judge_export(struct route_runner *r, struct route_status *out)
     out->lag = lag.messages;
     if (lag.bytes != 0 && lag.age_ms >= 1000)
         out->lasts_s = 1 + lag.room_bytes * (lag.age_ms / 1000) / lag.bytes;
+    if (out->lasts_s > LASTS_S_MAX) out->lasts_s = 0;
     if (r->exporter.producer != NULL) (void)ask_producer(r, &r->exporter, out);
     return r->export->stuck_ms;
 }

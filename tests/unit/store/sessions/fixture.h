@@ -306,7 +306,8 @@ static inline bool sx_clean(struct sx *x, uint64_t dead_boot, struct dun_buf *co
                                    x->now_ms,
                                    x->now_ms,
                                    x->limit.bytes_max != 0 ? sx_silence_ms : NULL,
-                                   true};
+                                   true,
+                                   NULL};
     struct dun_buf bytes = {0};
     struct store_op op;
     if (!store_sessions_clean(x->store, 0, &judge, &bytes)) return false;
