@@ -454,22 +454,37 @@ static struct edge_summary ask_voters(const struct facts *f)
     return s;
 }
 
+static bool is_among(struct dun_slice name, struct dun_slice names)
+{
+    while (names.len != 0)
+        for (struct dun_slice words = dun_slice_take(&names, ','); words.len != 0;) {
+            struct dun_slice word = dun_slice_take(&words, ' ');
+            if (dun_slice_eq(word, name)) return true;
+            if (word.len != 0) break; /* "and 2 more" follows the last name */
+        }
+    return false;
+}
+
 static void judge_all_edges(const struct facts *f, struct health *v)
 {
     struct edge_summary s = ask_voters(f);
     struct findings *all = &v->findings;
     uint32_t serving = 0;
-    uint32_t drained = 0;
+    uint32_t drained = 0, doubtful = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        /* A voter may learn of a death a moment before this peer, which must not count that edge twice. */
+        bool is_dead = p->is_edge && s.dead > 0 && is_among(p->name, s.dead_names);
+        v->edges -= is_dead;
         if (!p->is_edge || !p->is_ready) continue;
-        if (p->drained)
-            drained++;
-        else
-            serving += !p->report.credentials_differ;
+        bool serves = !p->drained && !p->report.credentials_differ;
+        drained += p->drained;
+        serving += serves;
+        doubtful += serves && is_dead;
     }
     v->edges += s.dead;
     v->edges_drained = drained;
     bool outage = serving == 0 && (clients_evidence(s.clients) & CLIENTS_FOR_DRAIN) == 0;
+    serving -= doubtful;
     struct finding *found;
     if (s.dead > 0 && s.other_key > 0) {
         found = facts_note(

@@ -285,6 +285,18 @@ static void a_peer_names_its_most_urgent_route(void **state)
     }
 }
 
+static void an_edge_that_a_voter_calls_dead_is_counted_once(void **state)
+{
+    (void)state;
+    struct health v;
+    judge(&(struct example){.n3 = ",'of_edges':{'dead':2,'dead_names':'e2, e1'}",
+                            .others = EDGE("") ",{'name':'e3','role':'edge','ready':true}"},
+          &v);
+    assert_true(dun_slice_is(dun_buf_view(&v.findings.of[FINDING_EDGES_DEAD].at->reason),
+                             "e2, e1 died without leaving, and 1 of 3 edges serve clients"));
+    health_deinit(&v);
+}
+
 static void dead_edges_are_an_outage_if_clients_have_no_other_way(void **state)
 {
     (void)state;
@@ -361,6 +373,7 @@ int main(void)
         cmocka_unit_test(what_a_peer_reports_of_itself),
         cmocka_unit_test(routes_that_differ_or_need_the_upgrade),
         cmocka_unit_test(a_peer_names_its_most_urgent_route),
+        cmocka_unit_test(an_edge_that_a_voter_calls_dead_is_counted_once),
         cmocka_unit_test(dead_edges_are_an_outage_if_clients_have_no_other_way),
         cmocka_unit_test(a_thousand_edges_are_counted_at_a_voter_and_at_an_edge),
         cmocka_unit_test(the_codes_are_ordered_by_level),
