@@ -33,7 +33,7 @@ static void report_loss(struct route_export *x, const struct route_moment *now, 
                         const char *why, const char *remedy)
 {
     char where[WHERE_MAX];
-    (void)snprintf(where, sizeof where, "offset=%llu", (unsigned long long)seq);
+    (void)snprintf(where, sizeof where, "offset %llu", (unsigned long long)seq);
     holder_report_loss(x->holder, now, where, why, remedy);
     x->owes_gap = true;
 }

@@ -69,8 +69,8 @@ static void log_loss(struct route_holder *h, const struct route_moment *now, con
     h->unlogged++;
     if (!dun_log_due(&h->loss_log, now->now_ms, LOSS_LOG_MS)) return;
     dun_log(h->host->log, DUN_LOG_WARN,
-            "route_loss route=%s topic=%s count=%llu %s why=\"%s\" remedy=\"%s\"", h->route->name,
-            h->route->topic, (unsigned long long)h->unlogged, where, why, remedy);
+            "route_loss route=%s topic=%s count=%llu place=\"%s\" why=\"%s\" remedy=\"%s\"",
+            h->route->name, h->route->topic, (unsigned long long)h->unlogged, where, why, remedy);
     h->unlogged = 0;
 }
 
@@ -118,12 +118,12 @@ static enum holder_change take(struct route_holder *h, const struct route_moment
 {
     /* The store has counted this one. */
     if (before->holder[0] != '\0' && before->epoch != h->view.state.epoch && !h->route->imports)
-        log_loss(h, now, "at=claim",
+        log_loss(h, now, "takeover",
                  "the namespace has a new epoch, as after a restore, so messages may be gone that "
                  "Kafka lacked",
                  "none is needed if that was meant");
     if (h->drops_backlog)
-        holder_report_loss(h, now, "at=claim",
+        holder_report_loss(h, now, "takeover",
                            "the filter has changed while messages of the old one waited for Kafka",
                            "change a filter only while the route has no lag");
     h->holds = true;

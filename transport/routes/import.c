@@ -96,7 +96,7 @@ static void report_loss(struct route_import *in, const struct route_moment *now,
                         uint64_t offset, const char *why, const char *remedy)
 {
     char where[WHERE_MAX];
-    (void)snprintf(where, sizeof where, "partition=%u offset=%llu", partition,
+    (void)snprintf(where, sizeof where, "partition %u, offset %llu", partition,
                    (unsigned long long)offset);
     holder_report_loss(in->holder, now, where, why, remedy);
 }
