@@ -61,12 +61,18 @@ def check_config_keys():
     """The chart takes the keys that --print-config shows, except those that it sets itself."""
     with_feed = ["--set=kafka.brokers=127.0.0.1:9092", "--set=namespaces.feed.kafka_topic=feed"]
     with_tree = ["--set=namespaces.@tree.last_value=true"]
-    text = subprocess.check_output([BIN / "dunlind", "--dev", "--print-config", *with_feed, *with_tree], text=True)
+    # A route is printed with only the fields that were given.
+    routes = [f"to_kafka.a.{field}" for field in ("filter=a", "topic=a", "key=a", "direct=true")]
+    routes += [f"from_kafka.b.{field}" for field in ("to=b", "topic=b", "expiry=1s", "retain=true", "start=oldest")]
+    with_routes = ["--set=mqtt.namespace=@tree", *(f"--set=mqtt.{field}" for field in routes)]
+    command = [BIN / "dunlind", "--dev", "--print-config", *with_feed, *with_tree, *with_routes]
+    text = subprocess.check_output(command, text=True)
     printed, path = set(), []
     text = re.sub(r"(?m)^( *)# ", r"\1", text).replace("  - ", "    ")  # an unset key is printed as a comment
     for indent, key in re.findall(r"^( *)(\w+):", text, re.M):
         depth = len(indent) // 2
-        path[min(depth, 1) if path[:1] == ["namespaces"] else depth :] = [key]
+        # The entries of a list are indented once more than their place in the path.
+        path[min(depth, {"namespaces": 1, "mqtt": 2}.get(path[0], depth)) if path else 0 :] = [key]
         printed.add(".".join(path))
     accepted = set(keys_in(SCHEMA["definitions"]["config"]))
     assert printed ^ accepted == {"name", "voters", "join", "store.dir"}, printed ^ accepted
