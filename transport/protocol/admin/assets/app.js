@@ -8,8 +8,6 @@ import { follow } from './feed.js';
 import { showEvents, showHealth } from './health.js';
 import { showNamespaces } from './namespaces.js';
 import { initPeers, showPeers } from './peers.js';
-import { showRoutes } from './routes.js';
-import { showSessions } from './sessions.js';
 import { initValues, showValues } from './values.js';
 
 /** @type {import('./feed.js').Cluster | undefined} */
@@ -17,12 +15,14 @@ let cluster;
 
 function draw() {
   showHealth(cluster);
-  if (!byId('sessions').hidden) showSessions();
+  // Only clusters with MQTT have sessions and routes, so those files are loaded when they are shown.
+  if (!byId('sessions').hidden) import('./sessions.js').then((it) => it.showSessions());
   if (cluster === undefined || byId('cluster').hidden) return;
   showPeers(cluster);
   showCharts(cluster);
   showEvents(cluster);
-  showRoutes(cluster);
+  if (cluster.peers.some((peer) => peer.report?.routes) || !byId('routes').hidden)
+    import('./routes.js').then((it) => cluster && it.showRoutes(cluster));
   showNamespaces(cluster);
 }
 

@@ -15,11 +15,10 @@
  * @property {{ resident?: number, store?: number, store_max?: number, groups?: number, leads?: string }} [figures]
  * @property {{ state: string, why?: string }} [kafka]
  * @property {{ clients: number, sessions?: number }} [mqtt]
- * @property {{ at?: Route[] }} [routes]
+ * @property {{ at?: import('./routes.js').Route[] }} [routes]
  * @property {{ unused?: string, bytes?: number, free_bytes?: number, aside_bytes?: number, sync_ms?: number }} [disk]
  * @property {{ voter?: string, behind_ms?: number, cache_bytes?: number }} [edge]
  */
-/** @typedef {{ name: string, way: string, holds?: boolean, lag?: number, losses?: number, loss_age_s?: number, stalled_s?: number, why?: string }} Route */
 /** @typedef {{ name: string, role: string, zone?: string, state: string, missing?: string, report?: Report }} Peer */
 /** @typedef {{ level: string, code: string, reason: string, remedy: string }} Finding */
 /** @typedef {{ level: string, headline: string, reason: string, remedy?: string, edges?: number, edges_ready?: number, findings?: Finding[] }} Health */

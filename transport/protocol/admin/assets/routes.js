@@ -2,7 +2,9 @@
 import { byId, el, heading, table, update } from './dom.js';
 import { age, number } from './format.js';
 
-/** @param {import('./feed.js').Route & { holder: string }} route */
+/** @typedef {{ name: string, way: string, holds?: boolean, lag?: number, losses?: number, loss_age_s?: number, stalled_s?: number, why?: string }} Route */
+
+/** @param {Route & { holder: string }} route */
 function rowOf({ name, way, holder, lag = 0, losses = 0, loss_age_s = 0, stalled_s, why }) {
   return [
     el('span.name', {}, name),
