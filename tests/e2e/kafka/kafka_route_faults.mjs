@@ -50,7 +50,7 @@ story('through kills and freezes, nothing acknowledged is lost and nothing is im
     for (; !isOver; rounds++) {
       // A fixed partition keeps a key's order when partitions are added; the last one is for the new ones.
       await kafka.produce(commands, keys.map((key, i) => ({ key, value: `${rounds}`, partition: i === 0 ? partitions - 1 : i % 4 })));
-      await sleep(500);
+      await sleep(500); // This paces the load.
     }
   })();
 
@@ -89,7 +89,10 @@ story('through kills and freezes, nothing acknowledged is lost and nothing is im
     async freezeBroker() {
       const { node } = anyOf(kafka.nodes);
       await kafka.freeze(node);
-      await sleep(12_000); // Kafka replaces a leader after 9 s.
+      await until('the frozen broker leads nothing', 2 * SOON, async () => {
+        const about = await kafka.describeTopic(load).catch(() => {}); // It may have asked that broker.
+        return about?.partitions.every(({ leader, in_sync: inSync }) => leader !== node && !inSync.includes(node));
+      }, { every: 500 });
       await kafka.thaw(node);
     },
     async addPartition() {
