@@ -1,12 +1,12 @@
 // A peer that would refuse what the voters accept is not ready, and no rotation makes a peer unready.
 import assert from 'node:assert/strict';
+import { createPublicKey } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { join } from 'node:path';
 import { dunlin } from '../lib/env.mjs';
 import { call, eventStream, request } from '../lib/http.mjs';
-import { newKeyPair } from '../lib/keys.mjs';
 import { Cluster, run, scratchDir, story } from '../lib/peers.mjs';
 import { reload } from '../lib/reload.mjs';
 import { until } from '../lib/wait.mjs';
@@ -15,6 +15,13 @@ const PATIENCE_MS = 30_000;
 const [OLD, NEW, API, KEY_1, KEY_2] = [...'abcde'].map((digit) => `${digit}123456789abcdef`.repeat(4));
 const BARE = { workers: 1, cluster: { key: KEY_1 } };
 const WHOLE = { ...BARE, api: { key: API }, token: { hmac_secret: OLD } };
+// Peers compare fingerprints of 16 bits, so two random values would now and then pass as equal.
+const EC_KEYS = [
+  { x: 'Y7Q4NvfYvRiwJUy85TL-VvSlhz5HRdqP_flu6Xfn5LQ', y: 'VBscNejgZ3MO2EystC8zbo402pcp0Nc99ylMnjd5pos' },
+  { x: 'GCG80U9xBQOEoO9ibq2VMSnRDrrx6Z88ttKDjXpxOxc', y: 'Uzc7Q-jPrehbYkrjnGywtTnkkmSHrm6mPpBads09EbE' },
+].map((point) => createPublicKey({ format: 'jwk', key: { kty: 'EC', crv: 'P-256', ...point } }));
+const ED_KEYS = ['WkAxO7nHmKDoeaPoc11f4agecIuQt_NN8J9-xTJw3Dc', '-HkhZtbDqV8TPStKLbH10vnfHhnuqhkJLZy99uqHJ9Y']
+  .map((x) => ({ kty: 'OKP', crv: 'Ed25519', x }));
 
 function write(name, text) {
   writeFileSync(join(scratchDir(), name), text, { mode: 0o600 });
@@ -51,7 +58,7 @@ story('the file that the manual shows for an edge serves a client and a backend'
 });
 
 story('a peer names each setting that it lacks, and a reload cures it', async () => {
-  const [right, wrong] = [0, 1].map(() => newKeyPair('ec', { namedCurve: 'P-256' }).publicKey);
+  const [right, wrong] = EC_KEYS;
   const pem = (key) => [key.export({ type: 'spki', format: 'pem' })];
   const token = { hmac_secret: OLD, public_keys: pem(right), issuer: 'us', audience: 'app' };
   const { peers, edges: [edge, own] } = await new Cluster({ edges: 2, config }).plan();
@@ -78,16 +85,16 @@ story('a peer names each setting that it lacks, and a reload cures it', async ()
 });
 
 story('a mirror of the key set and a backend of its own will do', async () => {
-  const key = () => newKeyPair('ed25519').publicKey.export({ format: 'jwk' });
-  const [right, wrong] = [key(), key()];
-  const server = http.createServer((req, res) => res.end(JSON.stringify({ keys: [req.url === '/wrong' ? wrong : right] })));
+  const [right, wrong] = ED_KEYS;
+  // Under KEY_1, no port gives the addresses of /keys and /other the same fingerprint.
+  const server = http.createServer((req, res) => res.end(JSON.stringify({ keys: [req.url === '/other' ? wrong : right] })));
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const url = (path) => `http://127.0.0.1:${server.address().port}/${path}`;
   const using = (path) => ({ ...BARE, token: { jwks_url: url(path) }, backend: { connect_url: url(path) } });
   const { peers: [voter], edges } = await new Cluster({ peers: 1, edges: 3, config }).plan();
   await start(voter, using('keys')).ready();
   await start(edges[0], using('mirror')).ready();
-  await lacks(start(edges[1], using('wrong')), 'token.jwks_url');
+  await lacks(start(edges[1], using('other')), 'token.jwks_url');
   await lacks(start(edges[2], { ...using('keys'), backend: undefined }), 'backend.connect_url');
 });
 

@@ -188,15 +188,15 @@ provokesInFull(['tree_full'], async (sees) => {
 });
 
 provokes(['secrets_differ', 'key_rotation', 'reload_refused', 'restart_needed'], async (sees) => {
-  const secret = () => randomBytes(32).toString('hex');
-  const [key, tokens] = [secret(), secret()];
+  // Peers compare fingerprints of 16 bits, so two random secrets would now and then pass as equal.
+  const [key, nextKey, tokens, otherTokens] = [...'abcd'].map((digit) => `${digit}123456789abcdef`.repeat(4));
   const configWith = (keys, tokenSecret) => (peer) => {
     const file = join(scratchDir(), `${peer.name}.key`);
     writeFileSync(file, `${keys.join('\n')}\n`, { mode: 0o600 });
     return `cluster: {key_file: "${file}"}\ntoken: {hmac_secret: "${tokenSecret}"}\n`;
   };
   const { all: [n1, n2, , e1] } = await startCluster({ edges: 1, config: configWith([key], tokens) });
-  await reload(n2, configWith([key, secret()], secret()), /reload/);
+  await reload(n2, configWith([key, nextKey], otherTokens), /reload/);
   assert.match((await sees('secrets_differ', n1, e1)).reason, /token\.hmac_secret/);
   await sees('key_rotation', n1, e1);
   await reload(n2, 'stoer: 1\n', /reload_refused/);
