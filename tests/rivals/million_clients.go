@@ -1,4 +1,4 @@
-// The clients of W11 and W17. The limit of open files holds for each process, so this program starts itself once
+// The clients of W11, W17 and W19. The limit of open files holds for each process, so this program starts itself once
 // for each server's clients. Such a process checks every message, and writes its counts as JSON lines when they change.
 
 package main
@@ -31,8 +31,10 @@ type ClientCounts struct {
 	Closed       int
 	Unsubscribed int
 	Repeated     int
-	Misplaced    int    // messages that came after a later one, in the wrong channel, or to the wrong user
-	Retries      int    // subscribes that got a temporary error
+	Misplaced    int // messages that came after a later one, in the wrong channel, or to the wrong user
+	Retries      int // subscribes that got a temporary error
+	Returned     int
+	Redelivered  int
 	Why          string // the reason why the first client ended
 }
 
@@ -46,6 +48,8 @@ func (c *ClientCounts) add(other *ClientCounts) {
 	c.Repeated += other.Repeated
 	c.Misplaced += other.Misplaced
 	c.Retries += other.Retries
+	c.Returned += other.Returned
+	c.Redelivered += other.Redelivered
 	c.Why = cmp.Or(c.Why, other.Why)
 }
 
@@ -55,15 +59,17 @@ func (c *ClientCounts) settled(step int) int { return c.Completed[step] + c.Aban
 // ClientProcess is the parent's view of one process.
 type ClientProcess struct {
 	cmd    *exec.Cmd
+	count  int
 	counts atomic.Pointer[ClientCounts]
 }
 
 // startClientProcess gives the process a low priority, because real clients take no time from the servers.
-func startClientProcess(work, addr string, firstUser, count int) *ClientProcess {
+// The clients connect to the first of addrs.
+func startClientProcess(work string, addrs []string, firstUser, count int) *ClientProcess {
 	self, err := os.Executable()
 	must(err)
-	p := &ClientProcess{cmd: exec.Command("nice", "-n", "12", self, clientsCommand,
-		fmt.Sprintf("%s %s %d %d", work, addr, firstUser, count))}
+	p := &ClientProcess{count: count, cmd: exec.Command("nice", "-n", "12", self, clientsCommand,
+		fmt.Sprintf("%s %s %d %d", work, strings.Join(addrs, ","), firstUser, count))}
 	p.counts.Store(&ClientCounts{})
 	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=30")
 	p.cmd.Stderr = os.Stderr
@@ -175,36 +181,42 @@ func bindToOwnAddress(fd, user int) {
 
 // runClientProcess runs until the parent kills it. While nothing arrives, it does not wake up.
 func runClientProcess(arguments string) {
-	var work, addr string
+	var work, list string
 	var count int
-	e, system := newEngine(), &System{proto: Centrifuge}
+	e, system := newEngine(), &System{proto: MQTT}
 	m := millionClients{engine: e}
-	_, err := fmt.Sscan(arguments, &work, &addr, &m.firstUser, &count)
+	_, err := fmt.Sscan(arguments, &work, &list, &m.firstUser, &count)
 	must(err)
+	addrs := strings.Split(list, ",")
 	m.subscriptions, m.completed = make([]uint8, count), make([]uint8, count)
 	e.onReply, e.onPub, e.onClosed = m.takeReply, m.takeMessage, m.takeEnd
 	e.beforeConnect = func(c *Conn) { bindToOwnAddress(c.fd, m.firstUser+c.idx) }
 	e.firstCommands = func(c *Conn) string {
 		return m.subscribeCommand(c, commonID) + "\n" + m.subscribeCommand(c, ownID)
 	}
-	connecting := connectingMax
-	if work == fleetWork {
-		system.proto, connecting = MQTT, handshakesMax
-		m.becomeFleet()
-	}
 	var reported ClientCounts
 	reportIsDue := false
 	e.onTimer = func() {
 		reported, reportIsDue = m.counts, false
 		must(json.NewEncoder(os.Stdout).Encode(reported))
-		for _, retry := range m.retries {
+		retries := m.retries
+		m.retries = nil // A retry can fail at once.
+		for _, retry := range retries {
 			retry()
 		}
-		m.retries = nil
+	}
+	connecting := handshakesMax
+	switch work {
+	case fleetWork:
+		m.becomeFleet()
+	case devicesWork:
+		m.becomeDevices(addrs)
+	default:
+		system.proto, connecting = Centrifuge, connectingMax
 	}
 	for opened := 0; ; e.poll(-1) {
 		for ; opened < min(count, m.counts.settled(0)+connecting); opened++ {
-			e.dial(opened, system, addr, Sub{})
+			e.dial(opened, system, addrs[0], Sub{})
 		}
 		if !reportIsDue && m.counts != reported {
 			reportIsDue = true

@@ -20,7 +20,7 @@ type PeerLogs struct {
 	offsets []int           // how much of each log has been read
 	voterOf []string        // the voter that each edge chose last
 	claims  map[string]bool // every peer logs a claim that gossip brings it, but the claim counts once
-	killed  string
+	killed  []string
 }
 
 func newPeerLogs(servers []*Server) *PeerLogs {
@@ -39,7 +39,7 @@ func (l *PeerLogs) readEvents() map[string]int {
 		lines := string(log[l.offsets[i] : bytes.LastIndexByte(log, '\n')+1])
 		l.offsets[i] += len(lines)
 		for _, match := range memberEvent.FindAllStringSubmatch(lines, -1) {
-			if claim, peer, state := match[0], match[1], match[2]; peer != l.killed && !l.claims[claim] {
+			if claim, peer, state := match[0], match[1], match[2]; !slices.Contains(l.killed, peer) && !l.claims[claim] {
 				l.claims[claim] = true
 				counts[state]++
 			}
@@ -47,7 +47,7 @@ func (l *PeerLogs) readEvents() map[string]int {
 		for _, match := range voterEvent.FindAllStringSubmatch(lines, -1) {
 			if event, voter := match[1], match[2]; event == "chosen" {
 				l.voterOf[i] = voter
-			} else if voter != l.killed {
+			} else if !slices.Contains(l.killed, voter) {
 				counts[event]++
 			}
 		}
@@ -63,4 +63,14 @@ func (l *PeerLogs) busiestVoter(voters []*Server) (*Server, int) {
 	}
 	busiest := slices.MaxFunc(voters, func(a, b *Server) int { return edges[peerName(a)] - edges[peerName(b)] })
 	return busiest, edges[peerName(busiest)]
+}
+
+// holderOf returns the voter that holds a route.
+func (l *PeerLogs) holderOf(route string) *Server {
+	return l.servers[slices.IndexFunc(l.servers, func(server *Server) bool {
+		log, err := os.ReadFile(server.logPath())
+		must(err)
+		last := func(event string) int { return bytes.LastIndex(log, []byte(event+" route="+route)) }
+		return last("route_taken") > last("route_left")
+	})]
 }

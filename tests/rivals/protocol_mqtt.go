@@ -118,7 +118,7 @@ func (e *Engine) takeMQTT(c *Conn, p []byte) int {
 			e.onReply(c, 0, result == 1, body)
 		case first == mqttConnAck && result == 0, first == mqttSubAck && result <= 1:
 			if c.repliesDue--; c.repliesDue == 0 {
-				e.nowReady(c, nil)
+				e.nowReady(c, body)
 			}
 		default:
 			e.lost(c, fmt.Sprintf("not understood: % x", p[:min(size, 16)]))

@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +23,8 @@ type Dunlin struct {
 	million bool   // it has the settings of W11
 	mqtt    bool   // its clients speak MQTT
 	fleet   bool   // it has the users of W17, and the default limits
+	kafka   string // the address of a broker, which takes the publishes of WebSocket, or else serves the routes
+	routes  Routes
 }
 
 func (d Dunlin) name() string {
@@ -38,6 +41,7 @@ func (d Dunlin) name() string {
 func (d Dunlin) addMQTT(s *System, settings map[string]any) {
 	mqtt, tree := map[string]any{"namespace": "@mqtt"}, map[string]any{"name": "@mqtt"}
 	settings["mqtt"], settings["namespaces"] = mqtt, []any{tree}
+	maps.Copy(mqtt, d.routes)
 	if d.fleet {
 		mqtt["users_file"] = s.file("users.yaml", fleetUsers())
 		delete(settings, "client")
@@ -71,6 +75,11 @@ func (d Dunlin) settings(s *System) string {
 				"history_size": historySize, "history_ttl": historyTTL, "last_value": name == valueTree,
 				"new_channels_per_minute": noLimit})
 		}
+	}
+	if d.kafka != "" {
+		settings["kafka"] = map[string]any{"brokers": []string{d.kafka}}
+		settings["namespaces"] = []any{
+			map[string]any{"name": readingsTopic, "kafka_topic": readingsTopic, "kafka_direction": "out"}}
 	}
 	if d.mqtt {
 		d.addMQTT(s, settings)

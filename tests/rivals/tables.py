@@ -18,6 +18,7 @@ NAMES = [
     (r"centrifugo1", "Centrifugo"),
     (r"nats1", "core NATS"),
     (r"nats3", "NATS, three servers"),
+    (r"mosquitto\+forwarder", "Mosquitto with a forwarder"),
     (r"mosquitto", "Mosquitto"),
     (r"bun ", "Bun, "),
     (r"bun", "Bun"),
@@ -59,7 +60,8 @@ def result_cells(result: Result) -> list[str]:
     c = result.comparison
     cells = [f"{figure(result.ours)} {c.unit}".strip(), "", "", ""]
     if result.theirs is not None:
-        rival = f"Dunlin, {c.rival_where['channels']} channels" if c.rival_where else rival_with_setup(result.rival)
+        channels = (c.rival_where or {}).get("channels")
+        rival = f"Dunlin, {channels} channels" if channels else rival_with_setup(result.rival)
         cells[1:] = [f"{figure(result.theirs)} {c.unit}".strip(), rival, f"**{result.ratio:.2f}**"]
     return cells
 

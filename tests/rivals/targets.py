@@ -79,6 +79,22 @@ def mqtt_idle(load: str, topics: int) -> Comparison:
                       "dunlin3+key", MOSQUITTO, {"channels": topics}, 1.5, lower_is_better=True, unit="bytes")
 
 
+def route_cost(load: str, ours: str, route: str, rival: str, its_route: str, target: float | None) -> Comparison:
+    return Comparison("W18", "CPU time for a message between a device and Kafka", MEMORY, load, "cpu_us", ours,
+                      (rival,), {"route": route}, target, lower_is_better=True, rival_where={"route": its_route},
+                      unit="µs")
+
+
+def direct_at(edges: int) -> list[Comparison]:
+    ours, load, where = f"dunlin3+{edges}edges+key", f"{edges} edges", {"route": "direct"}
+    return [
+        Comparison("W18", "The edges' CPU time for a direct publish, against one edge", MEMORY, load, "edges_us", ours,
+                   ("dunlin3+1edges",), where, 1.15, lower_is_better=True, unit="µs"),
+        Comparison("W18", "The voters' CPU time for a direct publish", MEMORY, load, "voters_us", ours, (), where, 1,
+                   lower_is_better=True, unit="µs"),
+    ]
+
+
 PER_CPU = "Replicated publishes per CPU-second"
 FANOUT = "Deliveries per CPU-second, to 1,000 subscribers"
 WILDCARD = "Deliveries per CPU-second, to 1,000 subscribers of a pattern"
@@ -116,6 +132,15 @@ ONLY_PRINTED = [
     *from_python("threads"),
     Comparison("W17", "Time until a fleet of MQTT devices is online", ALWAYS, "100,000 devices", "seconds",
                "dunlin3+edges+key always", (), {"clients": 100000}, 60, lower_is_better=True, unit="s"),
+    route_cost("direct, against WebSocket", "dunlin1", "direct", "dunlin1", "websocket", 1.1),
+    *direct_at(1)[1:],
+    *direct_at(2),
+    *direct_at(4),
+    route_cost("export, against no route", "dunlin3+key", "export", "dunlin3+key", "tree", 1.35),
+    route_cost("import, against a publish", "dunlin3+key", "import", "dunlin3+key", "tree", 1),
+    route_cost("direct", "dunlin1", "direct", "mosquitto+forwarder", "export", None),
+    route_cost("export", "dunlin3+key", "export", "mosquitto+forwarder", "export", None),
+    route_cost("import", "dunlin3+key", "import", "mosquitto+forwarder", "import", None),
 ]
 
 OTHERS = [

@@ -81,6 +81,11 @@ func workFleet() {
 	dunlin := func(edges int) *System {
 		return Dunlin{voters: 3, edges: edges, key: true, sync: "always", mqtt: true, fleet: true}.system()
 	}
+	m := startMillion(fleetWork, fleetSize(), dunlin)
+	defer m.stop()
+	if m.runSteps([]Step{{name: "subscribe", clients: m.clients}}) {
+		checkOnline(m.rows[0], m.system, m.clients)
+	}
 	// The name leaves out the number of edges, which depends on the machine, so that targets.py finds the row.
-	emit(runMillion(fleetWork, dunlin, fleetSize()).rows[0].text("system", "dunlin3+edges+key always"))
+	emit(m.rows[0].text("system", "dunlin3+edges+key always"))
 }
