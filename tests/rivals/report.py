@@ -11,7 +11,7 @@ from previous import previous_table
 from runs import Run, read_runs, read_setup, with_build
 from summary import summary
 from tables import comparison_table, outage_rows, outage_table, session_table
-from targets import IN_MANUAL, ONLY_PRINTED, OTHERS, TARGETS
+from targets import IN_MANUAL, ONLY_PRINTED, OTHERS, OTHERS_ONLY_PRINTED, TARGETS
 
 README = Path(__file__).resolve().with_name("README.md")
 MANUAL = README.parents[2] / "docs/reference"
@@ -109,7 +109,7 @@ def print_report(setup: dict[str, str], runs: list[Run]) -> None:
     print(f"\n== Commit {setup['commit']}")
     if len(runs) > 1:  # a single run has just printed these rows
         print(f"\nMedians of {len(runs)} runs\n{summary(runs)}")
-    groups = (TARGETS + ONLY_PRINTED, OTHERS)
+    groups = (TARGETS + ONLY_PRINTED, OTHERS + OTHERS_ONLY_PRINTED)
     tables = [comparison_table(results) for group in groups if (results := measured(group, runs))]
     for part in filter(None, (*tables, outage_table(runs), session_table(runs), provenance(setup, len(runs)))):
         print(f"\n{part}")

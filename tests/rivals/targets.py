@@ -86,7 +86,7 @@ def route_cost(load: str, ours: str, route: str, rival: str, its_route: str, tar
 
 
 def direct_at(edges: int) -> list[Comparison]:
-    ours, load, where = f"dunlin3+{edges}edges+key", f"{edges} edges", {"route": "direct"}
+    ours, load, where = f"dunlin3+{edges}edges+key", f"edges: {edges}", {"route": "direct"}
     return [
         Comparison("W18", "The edges' CPU time for a direct publish, against one edge", MEMORY, load, "edges_us", ours,
                    ("dunlin3+1edges",), where, 1.15, lower_is_better=True, unit="µs"),
@@ -138,6 +138,8 @@ ONLY_PRINTED = [
     *direct_at(4),
     route_cost("export, against no route", "dunlin3+key", "export", "dunlin3+key", "tree", 1.35),
     route_cost("import, against a publish", "dunlin3+key", "import", "dunlin3+key", "tree", 1),
+]
+OTHERS_ONLY_PRINTED = [
     route_cost("direct", "dunlin1", "direct", "mosquitto+forwarder", "export", None),
     route_cost("export", "dunlin3+key", "export", "mosquitto+forwarder", "export", None),
     route_cost("import", "dunlin3+key", "import", "mosquitto+forwarder", "import", None),
