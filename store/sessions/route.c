@@ -8,8 +8,7 @@
 static const struct session_route *find_route(const struct store *s, struct route_key key)
 {
     static const struct session_route none;
-    const struct session_route *route =
-        session_route_find(s->groups[key.group].sessions, key.root, key.name);
+    const struct session_route *route = session_route_find(s->groups[key.group].sessions, key);
     return route != NULL ? route : &none;
 }
 
@@ -39,6 +38,8 @@ bool store_route_would_drop(const struct store *s, struct route_key key, struct 
 {
     const struct session_route *route = find_route(s, key);
     struct dun_buf old = {0};
+    if (key.topic.len != 0)
+        return session_route_had_other_topic(s->groups[key.group].sessions, key);
     if (backlog_claim_lag(&route->claim, 0, 0).messages == 0) return false;
     dun_buf_slice(&old, key.root);
     dun_buf_slice(&old, dun_blob_text(route->source));

@@ -5,6 +5,7 @@
  *     session's publish, a refused one does not use up its number, so no later record overtakes it.
  * (3) One operation stores an imported message and the position of its partition.
  * (4) An export is owed all messages after its position, also those with QoS 0 (backlog/README.md).
+ * (5) An import is known by its name and its topic, so a voter with another configuration resets no position.
  * Call these functions under the lock of the tree's group. */
 #ifndef DUN_STORE_SESSIONS_ROUTE_H
 #define DUN_STORE_SESSIONS_ROUTE_H
@@ -63,11 +64,13 @@ struct route_lag {
 struct route_key {
     uint32_t group;
     struct dun_slice root, name;
+    struct dun_slice topic; /* of an import; empty for an export */
 };
 
 struct route_view store_route(const struct store *s, struct route_key key);
 struct route_lag store_route_lag(const struct store *s, struct route_key key); /* of an export */
-/* Returns true if a claim with @filter, which has its root, may drop messages that an export is owed. */
+/* Returns true if a claim with @filter, which has its root, may drop messages that an export is owed, or if
+ * a claim leaves behind the topic that an import has last read. */
 bool store_route_would_drop(const struct store *s, struct route_key key, struct dun_slice filter);
 /* Fills @out with the messages of an export after @seq, each with a reference. Returns their number. */
 uint32_t store_route_read(const struct store *s, struct route_key key, uint64_t seq,

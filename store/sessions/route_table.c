@@ -14,15 +14,32 @@ static bool is_export(const struct session_route *route)
     return (route->state.flags & ROUTE_IMPORTS) == 0;
 }
 
-struct session_route *session_route_find(const struct session_table *t, struct dun_slice root,
-                                         struct dun_slice name)
+static bool has_name(const struct session_route *route, struct route_key key)
+{
+    return dun_slice_eq(dun_blob_text(route->name), key.name) &&
+           dun_slice_eq(dun_blob_text(route->root), key.root);
+}
+
+struct session_route *session_route_find(const struct session_table *t, struct route_key key)
 {
     if (t == NULL) return NULL;
     DUN_LIST_EACH (route, &t->routes, struct session_route, link)
-        if (dun_slice_eq(dun_blob_text(route->name), name) &&
-            dun_slice_eq(dun_blob_text(route->root), root))
+        if (has_name(route, key) &&
+            (is_export(route) ? key.topic.len == 0
+                              : dun_slice_eq(dun_blob_text(route->source), key.topic)))
             return route;
     return NULL;
+}
+
+bool session_route_had_other_topic(const struct session_table *t, struct route_key key)
+{
+    if (t == NULL) return false;
+    const struct session_route *own = session_route_find(t, key);
+    DUN_LIST_EACH (route, &t->routes, struct session_route, link)
+        if (has_name(route, key) && !is_export(route) &&
+            (own == NULL || route->saved_ms > own->saved_ms))
+            return true;
+    return false;
 }
 
 static struct session_route *route_of_conn(const struct session_table *t, uint64_t conn)
@@ -139,8 +156,8 @@ static void add_losses(const struct session_run *run, struct route_state *state,
 
 static bool is_valid(struct dun_slice name, struct dun_slice source, struct dun_slice holder)
 {
-    return name.len != 0 && name.len <= ROUTE_NAME_MAX && source.len <= DUN_CHANNEL_MAX &&
-           dun_name_ok(holder);
+    return name.len != 0 && name.len <= ROUTE_NAME_MAX && source.len != 0 &&
+           source.len <= DUN_CHANNEL_MAX && dun_name_ok(holder);
 }
 
 static void set_holder(struct route_state *state, struct dun_slice holder)
@@ -149,21 +166,14 @@ static void set_holder(struct route_state *state, struct dun_slice holder)
     state->holder[holder.len] = '\0';
 }
 
-/* @route is NULL if there is none of that name. */
+/* @route is NULL if it is new. */
 static void claim_route(struct session_run *run, struct session_route *route,
                         const struct session_entry *e)
 {
     struct session_table *t = run->table;
     bool imports = (e->flags & ROUTE_IMPORTS) != 0;
-    if (route != NULL && !dun_slice_eq(dun_blob_text(route->source), e->filter)) {
-        /* A position in the tree holds for any filter, but those in one topic of Kafka for no other. */
+    if (route != NULL && !dun_slice_eq(dun_blob_text(route->source), e->filter))
         backlog_claim_drop(t->states.backlogs, &route->claim);
-        route->state.partition_count = 0;
-    }
-    if (route != NULL && imports == is_export(route)) {
-        remove_route(t, route);
-        route = NULL;
-    }
     if (route == NULL) {
         route = add_route(t, run->root, e->client);
         route->state = (struct route_state){
@@ -210,7 +220,9 @@ static dun_err save_route(struct session_run *run, const struct session_entry *e
 dun_err session_route_apply(struct session_run *run, const struct session_entry *e)
 {
     if (e->type == SESSION_ROUTE_SAVE) return save_route(run, e);
-    struct session_route *route = session_route_find(run->table, run->root, e->client);
+    struct route_key key = {.root = run->root, .name = e->client};
+    if ((e->flags & ROUTE_IMPORTS) != 0) key.topic = e->filter;
+    struct session_route *route = session_route_find(run->table, key);
     if (route != NULL && (route->state.conn != e->conn || route->state.number != e->id))
         return DUN_OK;
     if (e->type == SESSION_ROUTE_DROP) {
@@ -271,14 +283,16 @@ bool session_route_read(struct session_table *t, struct dun_slice bytes)
     key.client = mp_read_bytes(&in, ROUTE_NAME_MAX);
     struct dun_slice source = mp_read_bytes(&in, DUN_CHANNEL_MAX);
     struct dun_slice holder = mp_read_bytes(&in, DUN_NAME_MAX);
-    if (!mp_ok(&in) || !session_key_is_valid(key) || !is_valid(key.client, source, holder) ||
-        session_route_find(t, key.root, key.client) != NULL)
+    if (!mp_ok(&in) || !session_key_is_valid(key) || !is_valid(key.client, source, holder))
         return false;
     struct session_route *route = add_route(t, key.root, key.client);
     dun_blob_set(&route->source, source);
     set_holder(&route->state, holder);
     for (size_t i = 0; i < DUN_COUNT(numbers); i++)
         *(uint64_t *)((char *)route + numbers[i]) = mp_read_uint(&in);
+    struct route_key own = {.root = key.root, .name = key.client};
+    if (!is_export(route)) own.topic = source;
+    if (session_route_find(t, own) != route) return false; /* The stream has it twice. */
     claim_backlog(t, route);
     return read_positions(route, &in);
 }

@@ -18,8 +18,9 @@ struct session_route {
         changed_ms; /* when this peer, as the primary, found that it had changed; 0: it has again */
 };
 
-struct session_route *session_route_find(const struct session_table *t, struct dun_slice root,
-                                         struct dun_slice name); /* @t may be NULL */
+/* In these two, @t may be NULL. The second is true if an import of that name has last read another topic. */
+struct session_route *session_route_find(const struct session_table *t, struct route_key key);
+bool session_route_had_other_topic(const struct session_table *t, struct route_key key);
 void session_routes_destroy(struct session_table *t);
 
 /* Returns true if @fence has the next number of a route's holder. */

@@ -23,7 +23,7 @@ void holder_init(struct route_holder *h, const struct route *r, const struct rou
     *h = (struct route_holder){.route = r, .host = host, .started_wall_ms = wall_ms};
     h->key = (struct route_key){store_group_of(filter, host->group_count),
                                 dun_slice(filter.data, pattern_root_len(filter)),
-                                dun_slice_str(r->name)};
+                                dun_slice_str(r->name), dun_slice_str(r->imports ? r->topic : "")};
     dun_prng_seed(&h->prng, seed);
 }
 
@@ -122,7 +122,11 @@ static enum holder_change take(struct route_holder *h, const struct route_moment
                  "the namespace has a new epoch, as after a restore, so messages may be gone that "
                  "Kafka lacked",
                  "none is needed if that was meant");
-    if (h->drops_backlog)
+    if (h->drops_backlog && h->route->imports)
+        holder_report_loss(h, now, "takeover",
+                           "the topic has changed, so unread records of the last one stay in Kafka",
+                           "none is needed if it had no lag; else import it again under this name");
+    else if (h->drops_backlog)
         holder_report_loss(h, now, "takeover",
                            "the filter has changed while messages of the old one waited for Kafka",
                            "change a filter only while the route has no lag");

@@ -45,7 +45,7 @@ struct route_holder {
     struct dun_prng prng;
     struct route_view view; /* as of the last holder_look() */
     bool holds;
-    bool drops_backlog; /* its claim changes the filter of an export that has a backlog */
+    bool drops_backlog; /* see store_route_would_drop() */
     uint64_t conn;      /* also while it claims; otherwise 0 */
     uint64_t number;    /* of its last operation */
     uint64_t losses;    /* that it has yet to save */
