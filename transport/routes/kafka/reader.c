@@ -52,6 +52,7 @@ struct route_reader {
     uint64_t patience_ms;
     struct route_record record;
     bool has_begun;          /* the route has had positions, so `start` is out of date */
+    uint32_t times_missing;  /* of the topic, when the route last had positions */
     char why[ROUTE_WHY_MAX]; /* of the last error */
     struct read_partition partitions[ROUTE_PARTITIONS_MAX];
 };
@@ -213,7 +214,8 @@ static void take_answer(struct route_reader *r, const struct route_moment *now,
     p->check.at_new_anchor = q->answers[ASK_NEW_ANCHOR];
     p->end = (uint64_t)p->check.end;
     /* All records of a topic that has come later than the route are new. */
-    bool is_whole = h->route->starts_oldest || atomic_load(&r->topic->times_missing) != 0;
+    bool is_whole =
+        h->route->starts_oldest || atomic_load(&r->topic->times_missing) != r->times_missing;
     if (is_whole || !p->has_start) p->start = (uint64_t)(is_whole ? p->check.begin : p->check.end);
     p->has_start = true;
     if (h->holds && q->life == r->life && r->import.count != 0) follow_check(r, now, id);
@@ -312,6 +314,9 @@ static bool import_batch(struct route_reader *r, const struct route_moment *now,
 static void begin_tenure(struct route_reader *r)
 {
     import_begin(&r->import);
+    /* Another holder may have read the topic since this peer found it missing. */
+    for (uint32_t i = 0; i < ROUTE_PARTITIONS_MAX; i++)
+        r->partitions[i].times_missing = atomic_load(&r->topic->times_missing);
     if (r->import.count != 0 || !r->has_begun) return;
     r->has_begun = false;
     for (uint32_t i = 0; i < ROUTE_PARTITIONS_MAX; i++)
@@ -324,7 +329,10 @@ void route_reader_turn(struct route_reader *r, const struct route_moment *now,
     const struct route_holder *h = r->import.holder;
     if (change != HOLDER_SAME) end_tenure(r);
     if (change == HOLDER_TOOK) begin_tenure(r);
-    r->has_begun |= h->view.state.partition_count != 0;
+    if (h->view.state.partition_count != 0) {
+        r->has_begun = true;
+        r->times_missing = atomic_load(&r->topic->times_missing);
+    }
     int wait_ms = check_partitions(r, now) ? BUSY_WAIT_MS : WAIT_MS;
     if (r->client.rk != NULL) rd_kafka_poll(r->client.rk, 0);
     import_turn(&r->import, now);
