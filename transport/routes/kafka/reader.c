@@ -19,6 +19,7 @@ enum {
     ACTIVE_MS = 1000,
     PATIENCE_MS = 4000, /* for a record that Kafka has; it doubles, since the link may be slow */
     PATIENCE_MS_MAX = 256000,
+    OWN_LOG_MS = 600000,
     BATCH = 1024
 };
 
@@ -51,6 +52,7 @@ struct route_reader {
     bool needs_client;        /* a new one */
     uint64_t patience_ms;
     struct route_record record;
+    struct dun_log_throttle own_log;
     bool has_begun;          /* the route has had positions, so `start` is out of date */
     uint32_t times_missing;  /* of the topic, when the route last had positions */
     char why[ROUTE_WHY_MAX]; /* of the last error */
@@ -264,6 +266,23 @@ static void read_record(struct route_record *record, rd_kafka_message_t *m)
                          (struct dun_slice){value, value != NULL ? len : 0});
 }
 
+/* Where no export of this cluster writes, a record has its header only because a backend has copied it. */
+static void skip_own_record(struct route_reader *r, const struct route_moment *now, uint32_t id,
+                            uint64_t offset)
+{
+    const struct route_holder *h = r->import.holder;
+    const struct route_table *t = r->topics->table;
+    import_place(&r->import, id, offset + 1);
+    for (uint32_t i = 0; i < t->count; i++)
+        if (!t->at[i].imports && strcmp(t->at[i].topic, h->route->topic) == 0) return;
+    if (dun_log_due(&r->own_log, now->now_ms, OWN_LOG_MS))
+        dun_log(h->host->log, DUN_LOG_WARN,
+                "route_own_record_skipped route=%s partition=%u offset=%llu why=\"its header says "
+                "that this cluster has exported it\" remedy=\"if devices should get such records, "
+                "let their producer remove the header " ROUTE_HEADER_CLUSTER "\"",
+                h->route->name, id, (unsigned long long)offset);
+}
+
 /* Takes the held record or event. Returns false if it must wait for a check. */
 static bool take_held(struct route_reader *r, const struct route_moment *now,
                       struct dun_slice cluster)
@@ -285,10 +304,12 @@ static bool take_held(struct route_reader *r, const struct route_moment *now,
         if (is_new) p->active_ms = now->now_ms;
         if (is_new && now->now_ms >= p->trusted_ms) return false;
         if (!is_end) read_record(&r->record, m);
-        if (is_new &&
-            (is_end || dun_slice_eq(cluster, route_record_find(
-                                                 &r->record, dun_slice_str(ROUTE_HEADER_CLUSTER)))))
+        if (is_new && is_end)
             import_place(&r->import, id, next);
+        else if (is_new &&
+                 dun_slice_eq(cluster,
+                              route_record_find(&r->record, dun_slice_str(ROUTE_HEADER_CLUSTER))))
+            skip_own_record(r, now, id, (uint64_t)m->offset);
         else if (is_new)
             import_record(&r->import, now, id, (uint64_t)m->offset, &r->record);
     }
