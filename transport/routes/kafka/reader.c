@@ -136,7 +136,9 @@ static void end_tenure(struct route_reader *r)
 static bool is_check_due(const struct route_reader *r, const struct read_partition *p,
                          uint64_t now_ms)
 {
-    bool is_active = !p->is_read || now_ms < p->active_ms + ACTIVE_MS;
+    /* All records wait behind the held one, so their partitions share its requests. */
+    bool is_active = !p->is_read || now_ms < p->active_ms + ACTIVE_MS ||
+                     (r->held != NULL && now_ms >= p->trusted_ms);
     /* Every voter notes the end at its start, since records may come before the route has a holder. */
     if (!r->import.holder->holds && p->has_start) return false;
     return !p->is_asked && now_ms >= p->due_ms &&
