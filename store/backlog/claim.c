@@ -90,6 +90,29 @@ void backlog_claim_drop(struct backlogs *all, struct backlog_claim *claim)
     backlog_destroy_if_unused(all, b);
 }
 
+void backlog_claim_move(struct backlogs *all, struct backlog_claim *claim, struct dun_slice root,
+                        struct dun_slice filter)
+{
+    if (claim->backlog == NULL) return;
+    /* The queue outlives the claim, since its messages are released later. */
+    const struct backlog_queue *old = claim->backlog->queue;
+    uint64_t seq = claim->position.key, lost = claim->backlog->lost;
+    bool is_export = claim->backlog->is_export;
+    backlog_claim_drop(all, claim);
+    backlog_claim_set(all, claim, root, filter, tree_head(all->group), is_export);
+    struct backlog *b = claim->backlog;
+    if (b == NULL) return;
+    for (const struct msg_entry *e = old != NULL ? msg_set_after(&old->msgs, seq) : NULL; e != NULL;
+         e = msg_set_after(&old->msgs, e->msg->seq))
+        if (pattern_contains(backlog_name(b), store_msg_origin(e->msg)))
+            backlog_add(all, b, old->ns, e->msg);
+    /* What only the new filter matches was not owed, so it is no loss if the history lacks it. */
+    uint64_t own_lost = b->lost;
+    backlog_claim_set(all, claim, root, filter, seq, is_export);
+    b->lost = own_lost;
+    if (lost > seq) backlog_lacks(all, b, lost);
+}
+
 struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim, uint64_t sent_to,
                                      uint64_t unacknowledged)
 {

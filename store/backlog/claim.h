@@ -17,10 +17,13 @@ struct backlog_claim {
 };
 
 /* Claims the messages after @seq that match @filter in the tree @root. A claim keeps its filter until it is
- * dropped. An invalid filter is owed nothing. Only an export is owed the messages with QoS 0. */
+ * dropped or moved. An invalid filter is owed nothing. Only an export is owed the messages with QoS 0. */
 void backlog_claim_set(struct backlogs *all, struct backlog_claim *claim, struct dun_slice root,
                        struct dun_slice filter, uint64_t seq, bool is_export);
 void backlog_claim_drop(struct backlogs *all, struct backlog_claim *claim); /* if it has any */
+/* Gives @claim another filter at the same position. It keeps the messages that match both filters. */
+void backlog_claim_move(struct backlogs *all, struct backlog_claim *claim, struct dun_slice root,
+                        struct dun_slice filter);
 
 struct backlog_lag {
     uint64_t messages;  /* that this peer keeps for the claim */

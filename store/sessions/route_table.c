@@ -173,7 +173,7 @@ static void claim_route(struct session_run *run, struct session_route *route,
     struct session_table *t = run->table;
     bool imports = (e->flags & ROUTE_IMPORTS) != 0;
     if (route != NULL && !dun_slice_eq(dun_blob_text(route->source), e->filter))
-        backlog_claim_drop(t->states.backlogs, &route->claim);
+        backlog_claim_move(t->states.backlogs, &route->claim, run->root, e->filter);
     if (route == NULL) {
         route = add_route(t, run->root, e->client);
         route->state = (struct route_state){
