@@ -4,6 +4,7 @@ import net from 'node:net';
 
 const PRODUCE = 0; // API keys
 const FETCH = 1;
+const LIST_OFFSETS = 2;
 const METADATA = 3;
 
 /** Calls @take with each request or response of @socket, length included. */
@@ -62,6 +63,10 @@ export class KafkaPath {
   /** The number of acknowledgements that delayAcks() has held back so far. */
   delayedAcks = 0;
 
+  /** The number of requests for offsets so far, and performance.now() at the last. */
+  offsetRequests = 0;
+  offsetsAskedAt = 0;
+
   /** Passes on the oldest frame that waits. */
   passOne() {
     this.#held.shift()();
@@ -91,6 +96,10 @@ export class KafkaPath {
     onFrames(peer, (request) => {
       const key = request.readInt16BE(4);
       asked.set(request.readInt32BE(8), key);
+      if (key === LIST_OFFSETS) {
+        this.offsetRequests++;
+        this.offsetsAskedAt = performance.now();
+      }
       if (key === FETCH && this.#state === 'stalled') this.#held.push(() => broker.write(request));
       else broker.write(request);
     });
