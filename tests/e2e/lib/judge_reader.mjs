@@ -15,7 +15,7 @@ export class Reader {
   #awaitsRelease = 0;
 
   constructor(play, session, peer, { version, window }, { will, skips, holds }) {
-    Object.assign(this, { play, session, will, skips, holds, window: tolerated.window(window) });
+    Object.assign(this, { play, session, will, skips, holds, window: tolerated.window(window), hasFixedWindow: window !== undefined });
     this.client = new MqttClient(peer, { version, acks: false, onMessage: (packet) => this.#receive(packet) });
     // This listener runs after the client's own, so the inbox has the packets of the same bytes.
     this.client.socket.on('data', () => this.#complete());

@@ -21,7 +21,8 @@ export class Session {
   #unsaved = [];
   #savedTo = 0;
   #savedAt = 0;
-  /** What was unacknowledged when the present connection began. */
+  /** For each filter, the retained messages that were unacknowledged when the present connection began, and the
+   *  topics whose newer value has come since. */
   #resumedWith = [];
 
   /** Without @expected, it fills `record`. */
@@ -56,9 +57,9 @@ export class Session {
       earlier.isOptional ||= required.some((later) => later.rank > earlier.rank && tolerated.sharedValue(earlier, later));
   }
 
-  /** Copies of a retained message cannot be told apart, so one that was optional also counts for one that is not. */
-  #standIn({ topic, text }) {
-    const twin = this.#waitingValues().find((other) => !other.isOptional && other.topic === topic && other.text === text);
+  /** Copies of a retained message with the same QoS cannot be told apart, so an optional one also counts for a required one. */
+  #standIn({ topic, text, qos }) {
+    const twin = this.#waitingValues().find((other) => !other.isOptional && other.topic === topic && other.text === text && other.qos === qos);
     if (twin !== undefined) twin.isOptional = true;
   }
 
@@ -75,15 +76,21 @@ export class Session {
     this.#unsaved = !this.records && tolerated.unsavedAcks(end) ? [...this.#unsaved, ...this.#seen.slice(this.#savedTo)] : this.#unsaved;
     if (!tolerated.unsavedAcks(end)) this.#savedTo = this.#seen.length;
     this.#repeats.unshift(...reader.unacknowledged);
-    const state = { unsent: [...this.#unsent, ...this.#again], lastRank: this.#seen.at(-1)?.rank, isFull: reader.isFull };
+    const state = { unsent: [...this.#unsent, ...this.#again], seen: this.#seen, isFull: reader.isFull };
     for (const round of this.#rounds) round.isBroken = !this.records && (tolerated.brokenRound(round, state) || (tolerated.unsavedAcks(end) && round.rank > this.#savedAt));
     for (const round of this.#rounds) round.hasLeftOut = false;
     if (!tolerated.unsavedAcks(end) && !this.#rounds.some((round) => round.isBroken)) this.#savedAt = this.world.now;
     for (const message of this.#unsent) message.isOptional ||= message.step < step && !message.round && tolerated.qos0OfAbsence(message, reader);
-    // A retained message that is owed again comes as the present one, whose QoS may be 0.
-    for (const owed of this.#again) owed.isOptional ||= this.world.valuesOf(owed.topic).some((value) => tolerated.qos0OfAbsence(value, reader));
+    // A window that can grow may have let more messages pass after the client had stopped reading.
+    const heldBack = this.#again.filter((owed) => reader.hasFixedWindow && this.#needsWindow(owed));
+    for (const owed of this.#again) owed.isOptional ||= tolerated.qos0Replacement(owed, heldBack, this.world, reader);
     this.#seen.push({ note: `[${end}]` });
     this.#lastEnd = end;
+  }
+
+  /** A retained message that is owed again comes as the present one, so that one's QoS counts. */
+  #needsWindow(owed) {
+    return owed.qos > 0 && this.#isRequired(owed) && this.world.valuesOf(owed.topic).some(({ qos }) => qos > 0);
   }
 
   resume() {
@@ -101,7 +108,10 @@ export class Session {
       const at = allowed.findIndex((value) => value.topic === topic && value.round === round);
       if (at >= 0) allowed.splice(at, 1);
     }
-    this.#resumedWith = [...this.#repeats];
+    this.#resumedWith = [...this.subscriptions.keys()].map((filter) => {
+      const repeats = this.#repeats.filter(({ round, topic }) => round?.filters.includes(filter) && matches(filter, topic));
+      return { filter, repeats, resumedAt, topics: new Set() };
+    });
     this.#again = [...owed, ...allowed].map((message) => ({ ...message, resumedAt }));
     this.#unsent = this.#unsent.filter((message) => !isBroken(message));
     for (const message of this.#repeats) message.isOptional ||= isBroken(message);
@@ -183,8 +193,11 @@ export class Session {
     if (again !== undefined) return [again, this.#again];
     const unsaved = this.#unsaved.find((old) => (qos > 0 || retain) && old.topic === topic && old.text === text);
     if (unsaved !== undefined) return [unsaved, this.#unsaved];
-    const origin = this.world.originOf(message);
-    return [this.#resumedWith.find((old) => retain && origin !== undefined && tolerated.replacedRepeat(old, origin, this.world)), []];
+    for (const resumed of this.#resumedWith) {
+      const repeat = resumed.repeats.find((old) => tolerated.replacedRepeat(old, message, resumed, this.world));
+      if (repeat !== undefined) return [{ ...repeat, topics: resumed.topics }, []];
+    }
+    return [];
   }
 
   /** Takes @message if it needs no place. @copies are the same message in the record. */
@@ -199,6 +212,7 @@ export class Session {
     if (copy !== undefined) Object.assign(copy, { key: undefined, isOptional: true });
     if (copy === undefined) list.splice(list.indexOf(reason), 1);
     else if (list === this.#again) reason.isOptional = true;
+    if (copy === undefined) reason.topics?.add(message.topic);
     return true;
   }
 
@@ -216,7 +230,10 @@ export class Session {
     const at = this.#unsent.indexOf(copies[0]);
     Object.assign(message, { rank, round });
     this.#unsent = [...this.#overtake(this.#unsent.slice(0, at), message, reader, ''), ...this.#unsent.slice(at + 1)];
-    if (isOptional && message.retain) this.#standIn(message);
+    if (isOptional && round !== undefined) this.#standIn(message);
+    // With Retain As Published, what was taken for an optional live copy may be a retained one that looks the same.
+    const twin = isOptional && round === undefined ? copies.find((copy) => copy.round && !copy.isOptional) : undefined;
+    if (twin !== undefined) twin.isOptional = true;
   }
 
   #unexpected(message) {

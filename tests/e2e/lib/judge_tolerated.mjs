@@ -4,6 +4,14 @@ import { matches } from './judge_world.mjs';
 
 const FIRST_WINDOW = 20;
 
+/** Whether @round brought the last message of @seen, or may still wait for its turn. A later message with QoS 0 does
+ *  not show that the turn has come, because it may have passed the window. */
+function mayWaitAt(round, seen) {
+  const lastRank = seen.at(-1)?.rank;
+  const hasBegun = seen.some(({ rank, qos }) => rank === round.rank || (rank > round.rank && qos > 0));
+  return lastRank === round.rank || (lastRank < round.rank && !hasBegun);
+}
+
 /** Differences in what a client gets. */
 export const tolerated = {
   /** The copies for overlapping filters come in any order, and so do retained messages among themselves. */
@@ -19,12 +27,17 @@ export const tolerated = {
     passing.qos === 0 && reader.mayHaveBeenFull && (waiting.qos > 0 || unsent.some(({ qos, rank }) => qos > 0 && rank <= waiting.rank)),
   /** If the connection ends while it waits, it belongs to the absence. */
   qos0OfAbsence: (message, reader) => message.qos === 0 && reader.isFull,
+  /** So does the replacement with QoS 0 of a retained message that is owed again, unless its filter's round cannot have
+   *  ended, because the window has held back another of its messages. */
+  qos0Replacement: (owed, heldBack, world, reader) =>
+    world.valuesOf(owed.topic).some((value) => value.text !== owed.text && tolerated.qos0OfAbsence(value, reader)) &&
+    !heldBack.some(({ round, topic }) => round === owed.round && round.filters.every((filter) => !matches(filter, topic) || matches(filter, owed.topic))),
 
   /** A connection that breaks inside the retained messages of a SUBSCRIBE gets all of them again when it resumes.
-   *  With a full window, a client cannot tell whether the round has ended, even if it is empty. One that has left out a
-   *  replaced message lasts until after the replacement. */
-  brokenRound: (round, { unsent, lastRank, isFull }) =>
-    unsent.some((message) => message.round === round) || (isFull && lastRank <= round.rank) || round.hasLeftOut,
+   *  With a full window, a client cannot tell whether the last of them has ended the round, or whether an empty round
+   *  has had its turn. One that has left out a replaced message lasts until after the replacement. */
+  brokenRound: (round, { unsent, seen, isFull }) =>
+    unsent.some((message) => message.round === round) || (isFull && mayWaitAt(round, seen)) || round.hasLeftOut,
 
   /** An unacknowledged message is not repeated if its subscription has ended, or now has QoS 0. */
   endedSubscription: (newQos) => newQos === undefined || newQos === 0,
@@ -35,9 +48,11 @@ export const tolerated = {
   /** A client's own will falls between two of its connections. With QoS 0, either broker may send it or not. */
   ownWill: (message, origin, who) => message.qos === 0 && Boolean(origin?.isWill) && origin.who === who,
 
-  /** If an unacknowledged retained message has been replaced, the newer ones with QoS 0 come. */
-  replacedRepeat: (repeat, value, world) =>
-    repeat.round !== undefined && world.changedSince(repeat.topic, repeat.rank) && value.qos === 0 && value.rank > world.originOf(repeat).rank,
+  /** If an unacknowledged retained message has been replaced, the newer ones with QoS 0 of its filter come, once each. */
+  replacedRepeat: (repeat, message, { filter, resumedAt, topics }, world) =>
+    message.retain && message.qos === 0 && matches(filter, message.topic) && !topics.has(message.topic) &&
+    world.changedSince(repeat.topic, repeat.rank) && world.wasValueSince(message, resumedAt) &&
+    world.originOf(message).qos === 0 && world.originOf(message).rank > world.originOf(repeat).rank,
 
   /** Among the repeats, a retained message has the place of its publish, not that of its SUBSCRIBE. */
   valueAmongRepeats: (one, other) => one.round !== undefined || other.round !== undefined,

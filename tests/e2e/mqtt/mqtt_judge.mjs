@@ -17,7 +17,7 @@ import { story } from '../lib/peers.mjs';
 const FIRST_SEED = Number(process.env.DUN_SEED ?? 1);
 const STORIES = Number(process.env.DUN_STORIES ?? pick(10, 40, 2000, 10_000));
 // These have failed once, so each run without DUN_SEED plays them too.
-const KNOWN_SEEDS = process.env.DUN_SEED === undefined ? [593759149, 300185870, 300186680, 300186544, 300188028] : [];
+const KNOWN_SEEDS = process.env.DUN_SEED === undefined ? [593759149, 300185870, 300186680, 300186544, 300188028, 194942330] : [];
 const ITSELF = process.env.DUN_JUDGE_ITSELF === '1';
 const SIDE_BY_SIDE = 16;
 const FAILURES_MAX = 50;
