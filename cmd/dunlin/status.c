@@ -186,16 +186,43 @@ static const struct ask *with_history(const struct ask *asks, uint32_t count,
 
 /* ---- the routes ---- */
 
+/* Returns the first peer that holds the route @name, or else the first that has it configured. */
+static const struct peer_facts *speaker_for(const struct facts *f, struct dun_slice name)
+{
+    const struct peer_facts *first = NULL;
+    struct route_report r;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        if (first != NULL && !p->is_voter) break; /* the many edges come last, and hold nothing */
+        for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
+            if (!dun_slice_eq(r.name, name)) continue;
+            if (r.holds) return p;
+            if (first == NULL) first = p;
+        }
+    }
+    return first;
+}
+
+/* Reads the next route that @p holds, or that nobody holds and @p is the first to name. */
+static bool next_route(const struct facts *f, const struct peer_facts *p, struct json_iter *it,
+                       struct route_report *r)
+{
+    while (report_next_route(it, r))
+        if (r->holds || speaker_for(f, r->name) == p) return true;
+    return false;
+}
+
 static void print_routes(const struct facts *f)
 {
     struct route_report r;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
-        for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
-            if (!r.holds) continue;
-            printf("route: %.*s (%.*s) %s at %.*s, with a lag of %" PRIu64 " and %" PRIu64
-                   " loss%s\n",
-                   TEXT(r.name), TEXT(r.way), r.stalled_s != 0 ? "is stalled" : "runs",
-                   TEXT(p->name), r.lag, r.losses, r.losses == 1 ? "" : "es");
+        for (struct json_iter it = report_routes(&p->report); next_route(f, p, &it, &r);) {
+            printf("route: %.*s (%.*s) ", TEXT(r.name), TEXT(r.way));
+            if (r.holds)
+                printf("%s at %.*s, with a lag of %" PRIu64 " and %" PRIu64 " loss%s\n",
+                       r.stalled_s != 0 ? "is stalled" : "runs", TEXT(p->name), r.lag, r.losses,
+                       r.losses == 1 ? "" : "es");
+            else
+                puts("has no holder");
         }
 }
 
@@ -204,13 +231,12 @@ static void write_routes(const struct facts *f, struct json_obj *out)
     struct route_report r;
     struct dun_buf text = {0};
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
-        for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
-            if (!r.holds) continue;
+        for (struct json_iter it = report_routes(&p->report); next_route(f, p, &it, &r);) {
             dun_buf_byte(&text, text.len == 0 ? '[' : ',');
             struct json_obj o = json_obj_begin(&text);
             json_obj_text(&o, "name", r.name);
             json_obj_text(&o, "way", r.way);
-            json_obj_text(&o, "holder", p->name);
+            if (r.holds) json_obj_text(&o, "holder", p->name);
             json_obj_u64_always(&o, "lag", r.lag);
             json_obj_u64_always(&o, "losses", r.losses);
             json_obj_u64_always(&o, "stalled_s", r.stalled_s);

@@ -70,7 +70,7 @@
     or while the peer is not ready.
 - code: upgrade_needed
   meaning: >-
-    MQTT is configured, but its clients cannot connect, or its routes to and from Kafka cannot run, until you run
+    MQTT is configured, but its clients cannot connect, or its exports and imports cannot run, until you run
     [`dunlin cluster upgrade`](../run/upgrading.md).
     Peers of an earlier release report this code for a namespace that needs the upgrade.
 - code: owed_lost
@@ -125,7 +125,8 @@
 - code: routes_differ
   meaning: >-
     Ready peers differ in `mqtt.to_kafka` or `mqtt.from_kafka`, or one serves MQTT without the routes that others have.
-    What becomes of a message then depends on the peer that receives it, and on the route's holder.
+    What becomes of a message then depends on the peer that receives it, and on the route's holder. A route that no
+    voter has does not run.
 - code: key_rotation
   meaning: >-
     A peer holds more than one cluster key, so a [key rotation](../run/configuration.md#rotating-the-cluster-key) is

@@ -56,7 +56,7 @@ static void judge_losses(const struct peer_facts *p, struct findings *all)
     if (found != NULL) append_others(found, count);
 }
 
-/* A peer without MQTT needs no routes, and a silent one has no "mqtt" either. */
+/* A peer without MQTT needs no routes, unless no voter has them. A silent one has no report. */
 static void judge_difference(const struct peer_facts *p, const struct peer_facts *usual,
                              struct findings *all)
 {
@@ -64,6 +64,10 @@ static void judge_difference(const struct peer_facts *p, const struct peer_facts
     if (!p->is_ready || dun_slice_eq(hash, usual->report.routes.hash)) return;
     if (hash.len != 0)
         facts_note(all, FINDING_ROUTES_DIFFER, p, "%.*s and %.*s have different routes",
+                   TEXT(p->name), TEXT(usual->name));
+    else if (p->is_voter && !usual->is_voter && p->report.json.len != 0)
+        facts_note(all, FINDING_ROUTES_DIFFER, p,
+                   "%.*s lacks the routes of %.*s, which do not run until a voter has them",
                    TEXT(p->name), TEXT(usual->name));
     else if (p->report.mqtt.json.len != 0)
         facts_note(all, FINDING_ROUTES_DIFFER, p, "%.*s serves MQTT without the routes of %.*s",

@@ -242,10 +242,11 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
            !p->report.routes.needs_upgrade)
         p++;
     if (p < f->peers + f->count)
-        facts_note(all, FINDING_UPGRADE_NEEDED, NULL, "%s until the cluster is upgraded",
-                   p->report.mqtt.needs_upgrade
-                       ? "MQTT is configured, but no MQTT client can connect"
-                       : "routes between MQTT and Kafka are configured, but none can run");
+        facts_note(
+            all, FINDING_UPGRADE_NEEDED, NULL, "%s until the cluster is upgraded",
+            p->report.mqtt.needs_upgrade
+                ? "MQTT is configured, but no MQTT client can connect"
+                : "routes are configured, but imports wait, and exports miss what is published");
 }
 
 void judge_voters(const struct facts *f, struct health *v)

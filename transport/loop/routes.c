@@ -41,7 +41,8 @@ static struct route_peer describe_peer(void *loop)
     struct route_peer peer = {.cluster = n->identity.id.lo,
                               .is_edge = l->status.ready && !n->voter,
                               .may_hold = serves && n->voter && has_routes,
-                              .needs_upgrade = l->status.ready && n->voter && !has_routes};
+                              .needs_upgrade = l->status.ready && n->voter && !has_routes &&
+                                               n->change.level != FORMAT_LEVEL_NONE};
     pthread_mutex_unlock(&l->status_lock);
     return peer;
 }

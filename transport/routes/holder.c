@@ -130,6 +130,11 @@ static enum holder_change take(struct route_holder *h, const struct route_moment
         holder_report_loss(h, now, "takeover",
                            "the filter has changed while messages of the old one waited for Kafka",
                            "change a filter only while the route has no lag");
+    if (h->begins_late && before->holder[0] == '\0' && !h->route->imports)
+        holder_report_loss(
+            h, now, "start",
+            "Kafka lacks what was published for this export before the cluster's upgrade",
+            "run dunlin cluster upgrade before you configure a route");
     h->holds = true;
     h->number = 0;
     h->saved_ms = 0;
@@ -147,6 +152,7 @@ static enum holder_change lose(struct route_holder *h)
 enum holder_change holder_look(struct route_holder *h, const struct route_moment *now)
 {
     const struct store *store = now->may_hold ? h->host->lock(h->host->ctx, h->key.group) : NULL;
+    h->begins_late |= now->needs_upgrade;
     if (store == NULL) {
         h->changed_ms = now->now_ms;
         return h->holds ? lose(h) : HOLDER_SAME;

@@ -35,7 +35,7 @@ struct route_host {
 
 struct route_moment {
     uint64_t now_ms, wall_ms;
-    bool may_hold, reaches_kafka;
+    bool may_hold, reaches_kafka, needs_upgrade;
 };
 
 struct route_holder {
@@ -46,6 +46,7 @@ struct route_holder {
     struct route_view view; /* as of the last holder_look() */
     bool holds;
     bool drops_backlog; /* see store_route_would_drop() */
+    bool begins_late;   /* the route has had to wait for the cluster's upgrade */
     uint64_t conn;      /* also while it claims; otherwise 0 */
     uint64_t number;    /* of its last operation */
     uint64_t losses;    /* that it has yet to save */

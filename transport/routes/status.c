@@ -7,6 +7,12 @@
 #include <stdio.h>
 
 enum { WHYS_MAX = 2 };
+enum { IDLE, HELD, LOSSY, STALLED };
+
+static int urgency_of(const struct route_status *s)
+{
+    return s->stalled_s != 0 ? STALLED : s->losses != 0 ? LOSSY : s->holds ? HELD : IDLE;
+}
 
 static const char *way_of(const struct route *r)
 {
@@ -40,14 +46,13 @@ void route_status_write(const struct route_table *t, const struct route_status *
     json_obj_str(&routes, "hash", hash);
     json_obj_bool(&routes, "needs_upgrade", needs_upgrade);
     struct json_arr list = json_obj_array(&routes, "at");
-    for (int urgency = 2; urgency >= 0; urgency--)
+    for (int urgency = STALLED; urgency >= IDLE; urgency--)
         for (uint32_t i = 0; i < t->count; i++) {
             const struct route_status *s = &all[i];
             const struct json_arr before = list;
             size_t len = out->len;
-            if ((s->stalled_s != 0 ? 2 : s->losses != 0) != urgency || (!s->holds && urgency != 2))
-                continue;
-            write_entry(&list, &t->at[i], s, urgency == 2 && whys++ < WHYS_MAX);
+            if (urgency_of(s) != urgency) continue;
+            write_entry(&list, &t->at[i], s, urgency == STALLED && whys++ < WHYS_MAX);
             if (out->len <= end) continue;
             out->len = len;
             list = before;

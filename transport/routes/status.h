@@ -1,7 +1,7 @@
 /* transport/routes/status.h: what a peer says of its routes.
  * Its report has the object "routes", with "hash", perhaps "needs_upgrade", and the array "at". That has an
- * entry for each route that the peer holds, and for each direct route with trouble here. An entry has the
- * "name", the "way" (export, import or direct), and the other members of route_status unless they are 0. */
+ * entry for each configured route, so that one without a holder shows too. An entry has the "name", the "way"
+ * (export, import or direct), and the other members of route_status unless they are 0. */
 #ifndef DUN_TRANSPORT_ROUTES_STATUS_H
 #define DUN_TRANSPORT_ROUTES_STATUS_H
 

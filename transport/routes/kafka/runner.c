@@ -232,7 +232,10 @@ static void *run(void *arg)
         struct route_peer peer = s->host->peer(s->host->ctx);
         atomic_store(&r->cluster, peer.cluster);
         atomic_store(&s->topics.at[r->index].is_wanted, r->route->is_direct || !peer.is_edge);
-        now = (struct route_moment){dun_clock_mono_ms(), dun_clock_wall_ms(), peer.may_hold, false};
+        now = (struct route_moment){.now_ms = dun_clock_mono_ms(),
+                                    .wall_ms = dun_clock_wall_ms(),
+                                    .may_hold = peer.may_hold,
+                                    .needs_upgrade = peer.needs_upgrade};
         now.reaches_kafka = route_topics_reach_kafka(&s->topics, now.now_ms,
                                                      r->holder.holds ? KEEP_WITHOUT_KAFKA_MS
                                                                      : TAKE_WITHOUT_KAFKA_MS);

@@ -247,6 +247,7 @@ static void routes_that_differ_or_need_the_upgrade(void **state)
         {"routes_differ", .all = ROUTES(""), .n3 = ",'routes':{'hash':'b'}"},
         {"routes_differ", .all = ROUTES(""), .others = EDGE("'mqtt':{}")},
         {"routes_differ", .all = ",'mqtt':{}", .n3 = ROUTES("")},
+        {"routes_differ", .others = EDGE("'ready':true" ROUTES("{'name':'a'}"))},
         {"upgrade_needed", .all = ",'routes':{'hash':'a','needs_upgrade':true}"},
     };
     expect_codes(t, DUN_COUNT(t));
@@ -267,7 +268,8 @@ static void a_peer_names_its_most_urgent_route(void **state)
                                         "{'name':'c','holds':true,'stalled_s':12,'lasts_s':900}")},
          "the route b has been stalled at n3 for 11 s (and 2 more routes), and the memory "
          "for its backlog lasts about 2 min; for a: down"},
-        {{"route_stalled", .others = EDGE("'ready':true" ROUTES("{'name':'a','stalled_s':10}"))},
+        {{"route_stalled", .all = ROUTES(""),
+          .others = EDGE("'ready':true" ROUTES("{'name':'a','stalled_s':10}"))},
          "the route a has been stalled at e1 for 10 s, so that peer's devices cannot publish to "
          "it"},
         {{"route_loss", .n3 = ROUTES("{'name':'a','holds':true,'losses':1,'loss_age_s':599},"
