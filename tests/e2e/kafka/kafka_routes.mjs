@@ -83,9 +83,6 @@ story('an export reports what it cannot deliver, and the next record tells of th
     const all = await kafka.consume('tight');
     return all.some((r) => r.value === 'last' && r.headers['dunlin-gap'] === 'true') && all;
   }, { every: 200 });
-  // Kafka fails the batches that are sent before the topic's limit is known, so only the positions have the order.
-  const offsetOf = (r) => Number(r.headers['dunlin-position'].split(':')[1]);
-  records.sort((a, b) => offsetOf(a) - offsetOf(b));
   const values = [...new Set(records.map((r) => r.value.trim()))];
   const from = Number(values[0]);
   assert.ok(from > 0 && from < 2900, `the oldest are gone, up to ${from}`);

@@ -154,7 +154,6 @@ provokes(['route_stalled', 'route_loss', 'routes_differ'], async (sees) => {
   assert.equal((await sees('routes_differ', n1, e1)).reason, 'e1 serves MQTT without the routes of n1');
   assert.match((await sees('route_stalled', n1, e1)).reason, /^the route all has been stalled at n1 for \d+ s: ./);
   const camera = await mqttClient(n1);
-  // Nothing is lost until both the producer and the tree are full.
   for (let i = 0; i < 400; i++) await camera.publish('picture', 'x'.repeat(50_000));
   assert.match((await sees('route_loss', n1, e1)).reason, /^the route all, which n1 holds, lost messages/);
   assert.match((await tool([e1], 'status')).stdout, /^route: all \(export\) is stalled at n1, with a lag of \d+ and [1-9]\d* loss/m);

@@ -14,6 +14,7 @@ enum {
     ASK_MS = 5000,
     ASK_DENIED_MS = 300000, /* A broker logs every denial. */
     TRUST_MS = 3 * ASK_MS,  /* An older limit refuses nothing, since it may have been raised. */
+    TRIES_MAX = 3,          /* Some services answer for a topic, but never tell its limit. */
     BATCH_HEADER = 61,      /* bytes, in Kafka's format 2 */
     LIMIT_MIN = 512         /* The refusal of a smaller record is not taken for a limit. */
 };
@@ -72,6 +73,17 @@ uint32_t look_batch_size(struct look *l, uint32_t configured)
     return size;
 }
 
+bool look_fits(const struct look *l, uint32_t batch_size)
+{
+    for (const struct look_rule *r = l->rules; r < l->rules + l->o->rule_count; r++) {
+        const struct window_topic *t = r->topic;
+        if (t == NULL) continue;
+        if (r->code != 0 || t->tries < TRIES_MAX) return false;
+        if (t->batch_max != 0 && t->batch_max < batch_size) return false;
+    }
+    return true;
+}
+
 void look_refused_batch(struct window_topic *t, uint32_t batch_size)
 {
     if (t->batch_max != 0 && t->batch_max < batch_size) return; /* That explains it already. */
@@ -110,8 +122,10 @@ static void ask_limits(struct look *l, uint64_t now_ms)
 static void take_limit(struct look *l, const rd_kafka_ConfigResource_t *topic, uint64_t now_ms)
 {
     struct window_topic *t = kafka_window_topic(l->window, rd_kafka_ConfigResource_name(topic));
-    if (fault_of(rd_kafka_ConfigResource_error(topic)) == FAULT_DENIED)
+    if (fault_of(rd_kafka_ConfigResource_error(topic)) == FAULT_DENIED) {
         t->ask_ms = now_ms + ASK_DENIED_MS;
+        t->tries = TRIES_MAX;
+    }
     size_t count = 0;
     const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(topic, &count);
     for (size_t i = 0; i < count; i++) {
@@ -123,6 +137,7 @@ static void take_limit(struct look *l, const rd_kafka_ConfigResource_t *topic, u
         /* If batches under the same limit were refused, as for a small segment.bytes, that stands. */
         if (limit != t->described) t->batch_max = limit;
         t->limit = t->described = limit;
+        t->tries = TRIES_MAX;
         t->trusted_until_ms = now_ms + TRUST_MS;
     }
 }
@@ -136,6 +151,9 @@ static void take_limits(struct look *l, rd_kafka_event_t *answer, uint64_t now_m
             rd_kafka_event_DescribeConfigs_result(answer), &count);
     for (size_t i = 0; i < count; i++)
         take_limit(l, topics[i], now_ms);
+    /* A try counts only while Kafka is known to have the topic. */
+    for (struct look_rule *r = l->rules; r < l->rules + l->o->rule_count; r++)
+        if (r->topic != NULL && !r->probing && r->code == 0) r->topic->tries++;
     l->asked = false;
     rd_kafka_event_destroy(answer);
 }
@@ -177,9 +195,10 @@ static bool probe_all(struct look *l, uint64_t now_ms)
         struct window_topic *t = kafka_window_topic(l->window, rule->topic);
         pthread_mutex_unlock(l->lock);
         if (rule->in) continue; /* The reader tells whether it exists. */
+        r->topic = t;
         if (probe(l, r, rule->topic, now_ms)) {
             found = true;
-            t->ask_ms = 0;
+            t->ask_ms = t->tries = 0;
         }
         if (fails || r->code == 0 || now_ms < r->since_ms + PATIENCE_MS) continue;
         fails = true;

@@ -24,8 +24,9 @@ struct look {
     bool asked; /* for limits, and the answer is not there yet */
     uint64_t next_ms;
     struct look_rule {
-        bool probing; /* the client keeps a probe until it has metadata */
-        int code;     /* why it refuses the topic's records, since since_ms; 0: it does not */
+        struct window_topic *topic; /* NULL unless the rule only writes */
+        bool probing;               /* the client keeps a probe until it has metadata */
+        int code; /* why it refuses the topic's records, since since_ms; 0: it does not */
         uint64_t since_ms;
     } rules[KAFKA_RULES_MAX];
 };
@@ -39,6 +40,9 @@ void look_probed(struct look *l, const char *topic);
 
 /* Returns the largest batch that all topics take, as far as is known, and at most @configured. */
 uint32_t look_batch_size(struct look *l, uint32_t configured);
+/* Returns true if each topic that is only written exists, and takes batches of @batch_size, or has a
+ * limit that cannot be learnt. Call it after look_poll(). */
+bool look_fits(const struct look *l, uint32_t batch_size);
 /* A broker has refused as too big a batch of several records, from a client with @batch_size. */
 void look_refused_batch(struct window_topic *t, uint32_t batch_size);
 /* The same for a batch of one record. */

@@ -102,6 +102,7 @@ struct producer {
     uint64_t answer_ms, purge_ms;
     pthread_t thread;
     atomic_bool stop;
+    atomic_bool fits; /* see producer_fits_topics() */
 
     /* of the thread */
     uint64_t renew_ms, pause_ms; /* no renewal before; pause after the last one */
@@ -815,6 +816,13 @@ static void follow_topics(struct producer *p)
         pthread_mutex_unlock(&p->lock);
     }
     resize(p, now);
+    bool fits = look_fits(&p->look, p->lives[p->now].batch_size);
+    if (fits != atomic_load(&p->fits)) atomic_store(&p->fits, fits);
+}
+
+bool producer_fits_topics(const struct producer *p)
+{
+    return atomic_load(&p->fits);
 }
 
 static void read_reports(struct producer *p)

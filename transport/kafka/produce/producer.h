@@ -101,6 +101,10 @@ void producer_destroy(struct producer *p); /* not started, or stopped */
 dun_err producer_publish(struct producer *p, uint64_t cookie,
                          const struct producer_record *r) DUN_MUST_USE;
 
+/* Any thread. Returns true while its batches are within the limits of the topics that it only writes,
+ * or those limits cannot be learnt. Otherwise Kafka may refuse one batch, and take the next. */
+bool producer_fits_topics(const struct producer *p);
+
 /* Any thread. Sets the fields out_*, and `why` if it is empty. If no rule reads, also those about
  * the connection. `why` also names a topic that is only written, and missing. */
 void producer_status(struct producer *p, struct kafka_status *out);

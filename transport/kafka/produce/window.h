@@ -33,6 +33,7 @@ struct window_topic {
     /* These belong to the producer's thread, and need no lock. */
     uint32_t described; /* max.message.bytes, as a broker last told it */
     uint32_t batch_max; /* that, or a guess after a refusal */
+    uint32_t tries;     /* to learn its limit; see look_fits() */
     uint64_t ask_ms;
     char name[];
 };

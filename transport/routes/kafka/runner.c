@@ -88,6 +88,9 @@ static dun_err send_export(void *ctx, uint64_t cookie, struct route_record *reco
 {
     struct route_runner *r = ctx;
     char text[CLUSTER_TEXT];
+    /* The records of a refused batch would be overtaken by those of the next. */
+    if (r->exporter.producer == NULL || !producer_fits_topics(r->exporter.producer))
+        return DUN_E_OVERLOADED;
     return route_writer_send(&r->exporter, cookie, record, cluster_text(r, text));
 }
 
