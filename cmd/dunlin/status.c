@@ -283,8 +283,8 @@ static void print_usage(const struct ask *a)
     if (owed.len != 0 && usage.len != 0)
         usage_print_backlogs(usage);
     else if (field_u64(owed, "bytes") != 0)
-        printf("backlog: %s of messages wait for MQTT sessions; to see the filters, ask a voter "
-               "with an API key that may call sessions_usage\n",
+        printf("backlog: %s of messages wait for MQTT sessions or exports; to see the filters, "
+               "ask a voter with an API key that may call sessions_usage\n",
                table_bytes(owed, "bytes", size));
     if (usage.len != 0 && has_much_state(a)) usage_print_users(usage);
 }

@@ -26,7 +26,7 @@ void usage_print_backlogs(struct dun_slice usage)
     char size[BYTES_SIZE], age[DURATION_SIZE];
     print_name("backlog: ", field_text(usage, "node"));
     print_count(" keeps ", field_u64(usage, "owed_messages"), "message");
-    printf(" (%s) for MQTT sessions\n", table_bytes(usage, "owed_bytes", size));
+    printf(" (%s) for MQTT sessions or exports\n", table_bytes(usage, "owed_bytes", size));
     struct json_iter it = field_items(usage, "backlogs");
     for (struct json_member m; json_next_item(&it, &m);) {
         print_name("backlog: ", field(m.value, "filter"));

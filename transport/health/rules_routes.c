@@ -1,15 +1,31 @@
 /* transport/health/rules_routes.c: the routes between MQTT and Kafka.
- * A peer has each finding only once, so that names one route, and counts the others. */
+ * A peer has each finding only once, so that describes one route, and names the others. */
 #include "transport/health/rules.h"
 
 #include <inttypes.h>
 
 enum { LOSS_RECENT_S = 600 }; /* as CORE_OWED_RECENT_MS */
 
-static void append_others(struct finding *found, uint32_t count)
+static bool is_stalled(const struct route_report *r)
 {
-    if (count > 1)
-        dun_buf_printf(&found->reason, " (and %u more route%s)", count - 1, count == 2 ? "" : "s");
+    return r->stalled_s != 0;
+}
+
+static bool has_lost(const struct route_report *r)
+{
+    return r->losses != 0 && r->loss_age_s < LOSS_RECENT_S;
+}
+
+static void append_others(struct finding *found, const struct peer_facts *p, struct dun_slice named,
+                          bool (*is_alike)(const struct route_report *r))
+{
+    struct route_report r;
+    uint32_t count = 0;
+    for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);)
+        if (is_alike(&r) && !dun_slice_eq(r.name, named))
+            dun_buf_printf(&found->reason, "%s%.*s", count++ == 0 ? " (likewise " : ", ",
+                           TEXT(r.name));
+    if (count != 0) dun_buf_byte(&found->reason, ')');
 }
 
 static void judge_stalls(const struct peer_facts *p, struct findings *all)
@@ -17,7 +33,7 @@ static void judge_stalls(const struct peer_facts *p, struct findings *all)
     struct route_report r, first = {0}, named = {0};
     uint32_t count = 0;
     for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
-        if (r.stalled_s == 0) continue;
+        if (!is_stalled(&r)) continue;
         if (count++ == 0) named = first = r;
         if (r.lasts_s != 0 && (named.lasts_s == 0 || r.lasts_s < named.lasts_s)) named = r;
     }
@@ -26,7 +42,7 @@ static void judge_stalls(const struct peer_facts *p, struct findings *all)
                                        "the route %.*s has been stalled at %.*s for %" PRIu64 " s",
                                        TEXT(named.name), TEXT(p->name), named.stalled_s);
     if (found == NULL) return;
-    append_others(found, count);
+    append_others(found, p, named.name, is_stalled);
     if (!named.holds) dun_buf_str(&found->reason, ", so that peer's devices cannot publish to it");
     if (named.lasts_s != 0) {
         bool is_long = named.lasts_s >= 120;
@@ -45,7 +61,7 @@ static void judge_losses(const struct peer_facts *p, struct findings *all)
     struct route_report r, last = {0};
     uint32_t count = 0;
     for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
-        if (r.losses == 0 || r.loss_age_s >= LOSS_RECENT_S) continue;
+        if (!has_lost(&r)) continue;
         if (count++ == 0 || r.loss_age_s < last.loss_age_s) last = r;
     }
     if (count == 0) return;
@@ -53,7 +69,7 @@ static void judge_losses(const struct peer_facts *p, struct findings *all)
         facts_note(all, FINDING_ROUTE_LOSS, p,
                    "the route %.*s, which %.*s holds, lost messages %" PRIu64 " s ago",
                    TEXT(last.name), TEXT(p->name), last.loss_age_s);
-    if (found != NULL) append_others(found, count);
+    if (found != NULL) append_others(found, p, last.name, has_lost);
 }
 
 /* A peer without MQTT needs no routes, unless no voter has them. A silent one has no report. */

@@ -303,7 +303,7 @@ bool kafka_client_create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_
     c->log = log;
     c->options = o;
     set_callbacks(c, conf);
-    trouble_init(&c->trouble, log);
+    trouble_init(&c->trouble, o->is_quiet ? NULL : log);
     int no = pthread_mutex_init(&c->lock, NULL);
     DUN_ASSERT(no == 0);
     char text[256];

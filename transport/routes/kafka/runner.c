@@ -266,6 +266,7 @@ static bool open_writers(struct route_runner *r, char *why, size_t why_size)
     r->export->send = send_export;
     r->export->ctx = r;
     route_writer_init(&r->exporter, &s->options, r->route, &s->topics.at[r->index], s->partitioner);
+    r->exporter.options.is_quiet = true; /* the client of topics.h tells of an outage */
     r->direct = r->exporter;
     r->exporter.ops = (struct kafka_ops){.ctx = r, .replied = on_export_reply};
     r->direct.ops =

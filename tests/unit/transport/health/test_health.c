@@ -266,7 +266,7 @@ static void a_peer_names_its_most_urgent_route(void **state)
         {{"route_stalled", .n3 = ROUTES("{'name':'a','holds':true,'stalled_s':10,'why':'down'},"
                                         "{'name':'b','holds':true,'stalled_s':11,'lasts_s':130},"
                                         "{'name':'c','holds':true,'stalled_s':12,'lasts_s':900}")},
-         "the route b has been stalled at n3 for 11 s (and 2 more routes), and the memory "
+         "the route b has been stalled at n3 for 11 s (likewise a, c), and the memory "
          "for its backlog lasts about 2 min; for a: down"},
         {{"route_stalled", .all = ROUTES(""),
           .others = EDGE("'ready':true" ROUTES("{'name':'a','stalled_s':10}"))},
@@ -274,7 +274,7 @@ static void a_peer_names_its_most_urgent_route(void **state)
          "it"},
         {{"route_loss", .n3 = ROUTES("{'name':'a','holds':true,'losses':1,'loss_age_s':599},"
                                      "{'name':'b','holds':true,'losses':3}")},
-         "the route b, which n3 holds, lost messages 0 s ago (and 1 more route)"},
+         "the route b, which n3 holds, lost messages 0 s ago (likewise a)"},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct health v;
