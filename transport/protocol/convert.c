@@ -89,6 +89,19 @@ struct history_query convert_history(const struct cmd_history *q)
                                   .since_epoch = q->since_epoch};
 }
 
+struct cmd_history_result convert_history_result(const struct history *got,
+                                                 const struct cmd_publication *pubs,
+                                                 char epoch[SUB_EPOCH_MAX])
+{
+    sub_epoch_text(got->epoch, epoch);
+    return (struct cmd_history_result){.publications = pubs,
+                                       .publication_count = got->count,
+                                       .epoch = dun_slice_str(epoch),
+                                       .offset = got->top,
+                                       .more = got->more,
+                                       .gap = got->gap};
+}
+
 void convert_failure(enum cmd_error code, struct verdict *out)
 {
     *out = (struct verdict){

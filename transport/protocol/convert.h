@@ -21,6 +21,10 @@ enum cmd_error convert_token_error(dun_err e);
 enum cmd_close convert_close(enum hub_close why);
 struct hub_publish convert_publish(struct hub *h, const struct api_publish *q);
 struct history_query convert_history(const struct cmd_history *q);
+/* Borrows @pubs, which are the messages of @got, and @epoch, which it fills. */
+struct cmd_history_result convert_history_result(const struct history *got,
+                                                 const struct cmd_publication *pubs,
+                                                 char epoch[SUB_EPOCH_MAX]);
 /* An error of our own in place of the backend's answer. */
 void convert_failure(enum cmd_error code, struct verdict *out);
 /* For a backend_answer_fn, and returns what that does. Without a usable answer *out is an error. */

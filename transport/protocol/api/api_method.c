@@ -234,13 +234,7 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
     } else {
         char epoch[SUB_EPOCH_MAX];
         struct cmd_publication *pubs = convert_publications(got->msgs, got->count);
-        sub_epoch_text(got->epoch, epoch);
-        struct cmd_history_result r = {.publications = pubs,
-                                       .publication_count = got->count,
-                                       .epoch = dun_slice_str(epoch),
-                                       .offset = got->top,
-                                       .more = got->more,
-                                       .gap = got->gap};
+        struct cmd_history_result r = convert_history_result(got, pubs, epoch);
         api_write_history(api_call_body(s), &r);
         dun_free(pubs);
         api_call_answer(s, 200);

@@ -402,13 +402,7 @@ static void write_history(struct session *s, uint32_t id, const struct history *
         pubs[i] = convert_publication(shown[i], true);
         suited = suited && !(json && payload_is_binary(shown[i]->data));
     }
-    sub_epoch_text(got->epoch, epoch);
-    struct cmd_history_result r = {.publications = pubs,
-                                   .publication_count = got->count,
-                                   .epoch = dun_slice_str(epoch),
-                                   .offset = got->top,
-                                   .more = got->more,
-                                   .gap = got->gap};
+    struct cmd_history_result r = convert_history_result(got, pubs, epoch);
     if (suited)
         centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_HISTORY, .history = r});
     else
