@@ -12,7 +12,9 @@
  * (5) In a tree, a last value may have left the log, and newer messages too. No cursor may read it
  *     there, so it is fetched apart, and becomes the reply's oldest message.
  * (6) A feed's seqs skip, so a client cannot see what a reply lacks. Messages that were evicted for
- *     lack of memory are fetched from the feed afterwards, and any other loss sets `gap`. */
+ *     lack of memory are fetched from the feed afterwards, and any other loss sets `gap`.
+ * (7) A forward search that ends without a message is an error, which has no position to go on
+ *     from. So the hub remembers how far it came, and a retry begins there. */
 #include "transport/hub/log/history.h"
 
 #include "base/alloc.h"
@@ -262,6 +264,28 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
 
 static void on_refill(struct waiter *w, bool ok, const struct log_page *page);
 
+static struct hub_search *search_of(const struct reading *r, uint64_t channel_hash)
+{
+    return &r->s->hub->searches[(channel_hash + after_of(&r->q)) % HUB_SEARCHES_MAX];
+}
+
+static void remember_search(const struct reading *r)
+{
+    uint64_t hash = hub_hash(r->s->hub, r->q.channel);
+    *search_of(r, hash) =
+        (struct hub_search){hash, r->got.epoch, after_of(&r->q), r->refill.after, r->got.gap};
+}
+
+static void resume_search(struct reading *r)
+{
+    uint64_t hash = hub_hash(r->s->hub, r->q.channel);
+    const struct hub_search *s = search_of(r, hash);
+    if (s->channel_hash != hash || s->epoch != r->got.epoch || s->since != after_of(&r->q)) return;
+    if (s->reached <= r->refill.after || s->reached >= r->gone) return;
+    r->refill.after = s->reached;
+    r->got.gap = r->got.gap || s->gap;
+}
+
 /* A feed can be read only forwards, so a reverse read needs all steps before it can use any. */
 static void end_refill_early(struct reading *r, bool too_far)
 {
@@ -269,7 +293,8 @@ static void end_refill_early(struct reading *r, bool too_far)
     uint32_t older = o->count - r->refill.held;
     bool reverse = r->q.reverse;
     uint32_t kept = reverse ? r->refill.held : older;
-    /* A retry would get no further, so an error would hide the log's messages for good. */
+    if (older == 0 && after_of(&r->q) != 0) remember_search(r);
+    /* Here a retry would get no further, so an error would hide the log's messages for good. */
     bool gives_up = too_far && (reverse || (older == 0 && after_of(&r->q) == 0));
     if (gives_up) kept = r->refill.held;
     if (kept < o->count) remove_messages(r, kept, o->count - kept);
@@ -357,6 +382,7 @@ static void finish_with_refill(struct reading *r)
     r->got.gap = refills ? resumes && r->refill.after > r->q.since_seq : resumes || promised;
     r->refill.held = r->got.count;
     r->refill.until_ms = h->now_ms + REFILL_MS;
+    if (refills) resume_search(r);
     if (refills)
         ask_refill(r);
     else

@@ -265,6 +265,14 @@ struct large {
     uint32_t next; /* where the search for an entry to replace begins */
 };
 
+/* A search of a feed that has found no message after `since`, up to `reached`; see history.c. */
+struct hub_search {
+    uint64_t channel_hash, epoch, since, reached;
+    bool gap;
+};
+
+enum { HUB_SEARCHES_MAX = 64 };
+
 struct hub {
     const struct hub_options *options;
     const struct store *store;
@@ -309,6 +317,7 @@ struct hub {
     struct hub_sources sources;
     struct hub_waits waits;
     struct hub_pages pages;
+    struct hub_search searches[HUB_SEARCHES_MAX];
 
     /* ---- bus/ ---- */
     struct bus bus;

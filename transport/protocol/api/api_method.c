@@ -224,9 +224,10 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
         api_call_unavailable(s, "refused: this peer could not confirm that its history is current; "
                                 "try again, or ask another one");
     } else if (e == DUN_E_IO) {
-        api_call_unavailable(s,
-                             "refused: this channel's topic has not been read yet, or cannot be; "
-                             "try again, or ask another peer");
+        api_call_unavailable(
+            s,
+            "refused: this channel's topic has not been read yet as far as needed, or cannot be; "
+            "try again, which searches further, or ask another peer");
     } else if (e != DUN_OK && cmd_error_of(e) == CMD_ERR_INTERNAL) {
         api_call_unready(s);
     } else if (e != DUN_OK) {

@@ -85,6 +85,32 @@ static void history_reads_evicted_messages_from_the_source(void **state)
     }
 }
 
+static void a_retry_goes_on_where_a_search_has_ended(void **state)
+{
+    (void)state;
+    struct fx *f = create_evicted();
+    struct fx_client *c = fx_ws(f, true);
+    struct store_msg *old = old_message(230, "3");
+    for (uint64_t after = 150; after < 210; after += 20) {
+        assert_string_equal(read_history(c, SINCE "\"limit\":9"), "");
+        assert_int_equal(asked.after, after);
+        fx_time(f, 2000);
+        respond(f, after == 150 ? DUN_E_GONE : DUN_OK, after + 20, NULL, 0);
+        expect_history(fx_text(c), "error");
+    }
+    old->time_ms = f->wall_ms;
+    assert_string_equal(read_history(c, SINCE "\"limit\":9"), "");
+    respond(f, DUN_OK, asked.last, &old, 1);
+    expect_history(fx_text(c), "34?");
+
+    assert_string_equal(read_history(c, "\"since\":{\"offset\":86},\"limit\":9"), "");
+    assert_true(asked.after <= 150);
+    respond(f, DUN_E_UNREADY, 0, NULL, 0);
+    store_msg_unref(old);
+    fx_client_destroy(c);
+    destroy(f);
+}
+
 static void history_needs_no_source_while_memory_has_what_is_promised(void **state)
 {
     (void)state;
@@ -108,6 +134,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(history_reads_evicted_messages_from_the_source),
+        cmocka_unit_test(a_retry_goes_on_where_a_search_has_ended),
         cmocka_unit_test(history_needs_no_source_while_memory_has_what_is_promised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
