@@ -69,6 +69,17 @@ static void note_skipped(const struct history_tool *t, uint64_t next)
                     t->at.seq + 1, next - 1);
 }
 
+/* Pages go either way, so the gap lies before the lowest position of this one. */
+static void note_gap(const struct history_tool *t, struct dun_slice result)
+{
+    struct json_iter it = field_items(result, "publications");
+    uint64_t lowest = t->newest && t->has_position ? t->at.seq : t->top + 1;
+    for (struct json_member m; json_next_item(&it, &m);)
+        if (field_u64(m.value, "offset") < lowest) lowest = field_u64(m.value, "offset");
+    (void)args_fail(EXIT_FINE, "history: gap: messages before position %" PRIu64 " may be missing",
+                    lowest);
+}
+
 /* false: there is no further page. */
 static bool take_page(struct history_tool *t, struct dun_slice result, uint64_t asked)
 {
@@ -85,6 +96,7 @@ static bool take_page(struct history_tool *t, struct dun_slice result, uint64_t 
         add_line(t, m.value);
     }
     if (count == 0 && first) note_skipped(t, t->top + 1);
+    if (field_is_true(result, "gap")) note_gap(t, result);
     t->has_position = true;
     bool more = count == asked || field_is_true(result, "more");
     return more && count > 0 && t->left > 0 && (t->newest ? t->at.seq > 1 : t->at.seq < t->top);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Centrifuge as Binary } from 'centrifuge/build/protobuf';
 import WebSocket from 'ws';
 import { disconnectAll, sdkClient } from '../../lib/client.mjs';
-import { dunlind } from '../../lib/env.mjs';
+import { dunlin, dunlind } from '../../lib/env.mjs';
 import { call, eventStream, request } from '../../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../../lib/peers.mjs';
 import { until } from '../../lib/wait.mjs';
@@ -221,7 +221,24 @@ async function check() {
   assert.match(stderr, /topic.acks has no effect: .*linger.ms has no effect: queue.buffering.max.ms is the same.*debug has no effect/s);
 }
 
+async function historyGap(kafka) {
+  await kafka.createTopic('short');
+  await kafka.produce('short', ['1', '2', '3', '4'].map((value) => ({ key: 'a', value })));
+  const peer = await startPeer(`
+kafka: {brokers: [${kafka.bootstrap}]}
+namespaces: [{name: short, kafka_topic: short, history_size: 2, history_ttl: 1h}]`);
+  const { epoch } = await until('all is read', SOON, async () => {
+    const reply = await call(peer, 'history', { channel: 'short:a' });
+    return reply.offset === 4 && reply;
+  });
+  const since = (seq) => run(dunlin, ['history', 'short:a', '--since', `${epoch}:${seq}`, '--server', peer.url]).exited;
+  const [lacking, whole] = [await since(1), await since(2)];
+  assert.deepEqual([lacking.status, lacking.stdout, whole.stdout, whole.stderr], [0, '3 3\n4 4\n', '3 3\n4 4\n', '']);
+  assert.match(lacking.stderr, /gap: messages before position 3 may be missing/);
+}
+
 export function recordStories(kafka) {
+  story('dunlin history tells of a gap', () => historyGap(kafka));
   story('a subscriber gets the newest record of its key, however old', () => latestValues(kafka));
   story('framed values, JSON keys and integer keys reach their channels', () => schemasAndKeys(kafka));
   story('records carry their user, and channels that cannot work are reported', () => usersAndWarnings(kafka));
