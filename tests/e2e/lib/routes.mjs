@@ -1,12 +1,15 @@
 // Clusters with routes between MQTT and Kafka, and what their peers say of them.
-import { startMqtt } from './mqtt.mjs';
+import { planMqtt, startMqtt } from './mqtt.mjs';
 import { until } from './wait.mjs';
 
 export const SOON = 60_000;
 
+const withRoutes = (brokers, routes, { config, ...options } = {}) =>
+  ({ ...options, config: { client: { insecure: true }, ...config, kafka: { brokers: brokers.split(','), ...config?.kafka }, mqtt: routes } });
+
 /** @routes: to_kafka, from_kafka and other keys of `mqtt`. The other options are those of planMqtt(). */
-export const startRoutes = (brokers, routes, { config, ...options } = {}) =>
-  startMqtt({ ...options, config: { client: { insecure: true }, ...config, kafka: { brokers: brokers.split(','), ...config?.kafka }, mqtt: routes } });
+export const startRoutes = (brokers, routes, options) => startMqtt(withRoutes(brokers, routes, options));
+export const planRoutes = (brokers, routes, options) => planMqtt(withRoutes(brokers, routes, options));
 
 /** The sample of dunlin_route_@metric for the route @name at @peer, or 0 if the peer does not answer. */
 export async function routeMetric(peer, name, metric) {
