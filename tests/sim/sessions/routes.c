@@ -241,9 +241,10 @@ static void start_routes(struct bridge *b, uint32_t index)
 static void look(struct voter *v)
 {
     struct bridge *b = v->bridge;
-    v->now =
-        (struct route_moment){b->w->now_ms, wall_ms(b->w),
-                              world_status(b->w, v->index).service == NODE_SERVES, !b->is_down};
+    v->now = (struct route_moment){.now_ms = b->w->now_ms,
+                                   .wall_ms = wall_ms(b->w),
+                                   .may_hold = world_status(b->w, v->index).service == NODE_SERVES,
+                                   .reaches_kafka = !b->is_down};
     enum holder_change change =
         b->has_export ? holder_look(&v->holders[EXPORT], &v->now) : HOLDER_SAME;
     if (change == HOLDER_LOST) purge_records(v);
