@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-enum { PAUSE_MS_MIN = 50, PAUSE_MS_MAX = 5000, LOSS_AGAIN_MS = 60000, WHERE_MAX = 64 };
+enum { PAUSE_MS_MIN = 50, PAUSE_MS_MAX = 5000, LOSS_AGAIN_MS = 60000, POSITION_MAX = 64 };
 
 static struct export_slot *slot_of(struct route_export *x, uint64_t cookie)
 {
@@ -32,7 +32,7 @@ void export_answer(struct route_export *x, uint64_t cookie, dun_err e)
 static void report_loss(struct route_export *x, const struct route_moment *now, uint64_t seq,
                         const char *why, const char *remedy)
 {
-    char where[WHERE_MAX];
+    char where[LOSS_PLACE_MAX];
     (void)snprintf(where, sizeof where, "offset %llu", (unsigned long long)seq);
     holder_report_loss(x->holder, now, where, why, remedy);
     x->owes_gap = true;
@@ -103,7 +103,7 @@ static bool send_message(struct route_export *x, const struct route_moment *now,
     const struct route_message message = {store_msg_origin(m), m->data, store_msg_tags(m),
                                           store_msg_info(m)};
     bool is_alone = m->seq >= x->alone_from && m->seq <= x->alone_to;
-    char position[WHERE_MAX];
+    char position[POSITION_MAX];
     if (!may_send(x, now) || (is_alone && x->first != x->next)) return false;
     if ((store_envelope_read(message.tags).flags & STORE_ENVELOPE_IMPORTED) != 0) return true;
     route_record_of(x->holder->route, &message, &x->record);

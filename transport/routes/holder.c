@@ -3,6 +3,8 @@
 
 #include "store/pattern.h"
 
+#include <stdio.h>
+
 enum {
     SAVE_MS = 200,
     HEARTBEAT_MS = 1000,
@@ -63,15 +65,28 @@ void holder_save(struct route_holder *h, const struct route_moment *now, struct 
     submit_entry(h, &e, ++h->number);
 }
 
+static void log_cause(const struct route_holder *h, const struct route_moment *now,
+                      struct loss_cause *c)
+{
+    if (c->count == 0 || !dun_log_due(&c->throttle, now->now_ms, LOSS_LOG_MS)) return;
+    dun_log(h->host->log, DUN_LOG_WARN,
+            "route_loss route=%s topic=%s count=%llu place=\"%s\" why=\"%s\" remedy=\"%s\"",
+            h->route->name, h->route->topic, (unsigned long long)c->count, c->place, c->why,
+            c->remedy);
+    c->count = 0;
+}
+
+/* Each cause has its own rate limit, so that a frequent one hides no other. */
 static void log_loss(struct route_holder *h, const struct route_moment *now, const char *where,
                      const char *why, const char *remedy)
 {
-    h->unlogged++;
-    if (!dun_log_due(&h->loss_log, now->now_ms, LOSS_LOG_MS)) return;
-    dun_log(h->host->log, DUN_LOG_WARN,
-            "route_loss route=%s topic=%s count=%llu place=\"%s\" why=\"%s\" remedy=\"%s\"",
-            h->route->name, h->route->topic, (unsigned long long)h->unlogged, where, why, remedy);
-    h->unlogged = 0;
+    struct loss_cause *c = h->causes;
+    while (c->why != NULL && c->why != why && c < &h->causes[LOSS_CAUSES_MAX - 1])
+        c++;
+    if (c->count++ == 0) (void)snprintf(c->place, sizeof c->place, "%s", where);
+    c->why = why;
+    c->remedy = remedy;
+    log_cause(h, now, c);
 }
 
 void holder_report_loss(struct route_holder *h, const struct route_moment *now, const char *where,
@@ -151,6 +166,8 @@ static enum holder_change lose(struct route_holder *h)
 
 enum holder_change holder_look(struct route_holder *h, const struct route_moment *now)
 {
+    for (uint32_t i = 0; i < LOSS_CAUSES_MAX; i++)
+        log_cause(h, now, &h->causes[i]);
     const struct store *store = now->may_hold ? h->host->lock(h->host->ctx, h->key.group) : NULL;
     h->begins_late |= now->needs_upgrade;
     if (store == NULL) {

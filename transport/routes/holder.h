@@ -38,6 +38,16 @@ struct route_moment {
     bool may_hold, reaches_kafka, needs_upgrade;
 };
 
+enum { LOSS_CAUSES_MAX = 16, LOSS_PLACE_MAX = 64 };
+
+/* The losses of one cause since its last line in the log. */
+struct loss_cause {
+    const char *why, *remedy;
+    char place[LOSS_PLACE_MAX]; /* of the first */
+    uint64_t count;
+    struct dun_log_throttle throttle;
+};
+
 struct route_holder {
     const struct route *route;
     const struct route_host *host;
@@ -51,8 +61,7 @@ struct route_holder {
     uint64_t number;    /* of its last operation */
     uint64_t losses;    /* that it has yet to save */
     uint64_t started_wall_ms, changed_ms, claim_due_ms, saved_ms;
-    struct dun_log_throttle loss_log;
-    uint64_t unlogged; /* losses since its last line */
+    struct loss_cause causes[LOSS_CAUSES_MAX];
 };
 
 enum holder_change { HOLDER_SAME, HOLDER_TOOK, HOLDER_LOST };
@@ -69,7 +78,7 @@ bool holder_save_is_due(const struct route_holder *h, const struct route_moment 
                         bool has_news);
 /* Saves the `flags`, and the `seq` or the `window`, of @e. */
 void holder_save(struct route_holder *h, const struct route_moment *now, struct session_entry e);
-/* Counts a loss for the next save, and logs it within a rate limit. */
+/* Counts a loss for the next save, and logs it, perhaps later with others of its cause. @why and @remedy are static. */
 void holder_report_loss(struct route_holder *h, const struct route_moment *now, const char *where,
                         const char *why, const char *remedy);
 

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-enum { QUIET_SAVES = 5, WINDOW_BYTES = 1 << 20, HEADER_LOG_MS = 600000, WHERE_MAX = 64 };
+enum { QUIET_SAVES = 5, WINDOW_BYTES = 1 << 20, HEADER_LOG_MS = 600000 };
 
 /* A reload may change these options. */
 static void read_namespace(struct route_import *in, const struct store *store)
@@ -95,7 +95,7 @@ void import_place(struct route_import *in, uint32_t partition, uint64_t next)
 static void report_loss(struct route_import *in, const struct route_moment *now, uint32_t partition,
                         uint64_t offset, const char *why, const char *remedy)
 {
-    char where[WHERE_MAX];
+    char where[LOSS_PLACE_MAX];
     (void)snprintf(where, sizeof where, "partition %u, offset %llu", partition,
                    (unsigned long long)offset);
     holder_report_loss(in->holder, now, where, why, remedy);
