@@ -198,3 +198,18 @@ story('the backlog of a renamed export is dropped with a warning', async () => {
   await n1.logged(/ route_dropped route=old messages=3 why=/, 2 * SOON);
   await until('the backlog is gone', SOON, async () => !/^backlog:/m.test((await tool([n1], 'status')).stdout));
 });
+
+story('a session whose filter has become a direct route gets its waiting messages, and the log tells of it', async () => {
+  const route = { name: 'gps', filter: 'gps/#', topic: await kafka.createTopic('gps') };
+  const [n1] = (await (await planOnDisk({ to_kafka: [route] })).start()).peers;
+  const office = () => mqttClient(n1, { version: 4, clientId: 'office', clean: false });
+  await (await office()).subscribe('gps/+', { qos: 1 });
+  await n1.terminate();
+  await n1.start().ready();
+  await (await mqttClient(n1)).publish('gps/1', 'waits');
+  await n1.terminate();
+  route.direct = true;
+  await n1.start().ready();
+  assert.equal((await (await office()).messages(1, SOON))[0].text, 'waits');
+  await n1.logged(/ mqtt_refused client="office" .* topic="gps\/\+" .*by a direct route/);
+});

@@ -68,6 +68,18 @@ static dun_err decide(const struct mqtt_conn *c, struct dun_slice filter, struct
     return access_decide(c->session->hub, &q, out);
 }
 
+static const struct mqtt_problem GOES_DIRECT = {
+    MQTT_BAD_FILTER, "these topics go to Kafka by a direct route, and not to subscribers"};
+
+static bool goes_direct(const struct mqtt_conn *c, struct dun_slice filter)
+{
+    const struct route_table *routes = c->session->hub->options->mqtt.routes;
+    char text[DUN_CHANNEL_MAX];
+    struct dun_slice channel;
+    return routes != NULL && mqtt_channel_of(c, pattern_of(filter), text, &channel) &&
+           route_table_find_direct(routes, channel) != NULL;
+}
+
 struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice filter)
 {
     char text[DUN_CHANNEL_MAX];
@@ -85,9 +97,7 @@ struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice f
         return (struct mqtt_problem){MQTT_MALFORMED, pattern_mistake_text(kind)};
     if (kind > PATTERN_VALID)
         return (struct mqtt_problem){MQTT_BAD_FILTER, pattern_mistake_text(kind)};
-    if (route_table_find_direct(c->session->hub->options->mqtt.routes, channel) != NULL)
-        return (struct mqtt_problem){
-            MQTT_BAD_FILTER, "these topics go to Kafka by a direct route, and not to subscribers"};
+    if (goes_direct(c, filter)) return GOES_DIRECT;
     if (c->sub_count == MQTT_SUBS_MAX)
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
                                      "a connection may have at most 10,000 subscriptions"};
@@ -365,6 +375,9 @@ bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e)
     bool is_allowed = true;
     DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
         is_allowed = is_allowed && !(rules_resume_checks_rights() && has_lost_right(c, ms));
+        /* A subscription from before the route stays, since older messages may wait for it. */
+        if (goes_direct(c, mqtt_sub_filter(ms)))
+            mqtt_log_refusal(c, mqtt_sub_filter(ms), GOES_DIRECT);
         ms->position->sent_to = e->sent_to;
         ms->position->resumed_at = e->seq;
         if (ms->position->is_shared || (ms->options & MQTT_OPTION_QOS) == 0) ms->passed = e->seq;
