@@ -50,16 +50,28 @@ bool template_next(struct dun_slice *rest, struct template_part *out)
     return true;
 }
 
+/* Other brokers write placeholders in these ways, which would pass as text. */
+static bool has_foreign_placeholder(struct dun_slice template)
+{
+    while (template.len != 0) {
+        struct dun_slice level = dun_slice_take(&template, '/');
+        if (dun_slice_is(level, "%c") || dun_slice_is(level, "%u")) return true;
+        if (level.len != 0 && memmem(level.data, level.len, "${", 2) != NULL) return true;
+    }
+    return false;
+}
+
 const char *template_key_mistake(struct dun_slice key, struct dun_slice filter)
 {
     uint64_t levels = 1;
+    if (has_foreign_placeholder(key))
+        return "write a placeholder as {client} or {user}, without $ or %";
     for (size_t i = 0; i < filter.len; i++)
         levels += filter.data[i] == '/';
     for (struct template_part p; template_next(&key, &p);) {
         if (p.type >= TEMPLATE_KEY)
             return "write only {level:N}, {topic}, {user} or {client} in braces, and {{ or }} for "
-                   "a "
-                   "brace";
+                   "a brace";
         if (p.type == TEMPLATE_LEVEL && p.level == 0) return "the first level is {level:1}";
         if (p.level > levels && !has_byte(filter, '#'))
             return "the filter has no such level; the first is {level:1}";
@@ -71,6 +83,7 @@ const char *template_to_mistake(struct dun_slice to)
 {
     bool is_first_level = true;
     if (to.len == 0 || !mqtt_is_safe_text(to)) return "write a topic such as cars/{key}/command";
+    if (has_foreign_placeholder(to)) return "write a placeholder as {key}, without $ or %";
     if (dun_slice_starts(to, "$share/")) return "no topic begins with $share/; write another level";
     for (struct template_part p; template_next(&to, &p);) {
         if (p.type == TEMPLATE_TEXT) {

@@ -156,6 +156,11 @@ static const char *filter_mistake(const char *filter, struct dun_slice rooted)
         return "leave out $share/NAME/, since the cluster exports each message once";
     if (strstr(filter, HUB_USER_MARK) != NULL || strstr(filter, HUB_DEVICE_MARK) != NULL)
         return "a route's filter has no placeholders; write + for that level";
+    while (text.len != 0) {
+        struct dun_slice level = dun_slice_take(&text, '/');
+        if (dun_slice_is(level, "*") || dun_slice_is(level, "%c") || dun_slice_is(level, "%u"))
+            return "write + for any one level, or # for all that follow";
+    }
     return NULL;
 }
 
@@ -178,7 +183,10 @@ static const char *events_mistake(const struct entry *e, struct dun_slice rooted
 {
     const struct config_mqtt *m = &e->c->mqtt;
     char events[2 * DUN_CHANNEL_MAX];
-    if (m->events_topic == NULL) return NULL;
+    if (m->events_topic == NULL)
+        return !is_imports(e->list) && dun_slice_starts(dun_slice_str(e->route->filter), "$SYS/")
+                   ? "Dunlin publishes nothing there unless you set mqtt.events_topic"
+                   : NULL;
     (void)snprintf(events, sizeof events, "%s%s", m->routes.root, m->events_topic);
     if (!route_filters_overlap(rooted, dun_slice_str(events))) return NULL;
     if (is_imports(e->list))

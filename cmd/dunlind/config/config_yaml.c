@@ -165,7 +165,10 @@ static char *one_value(const struct file *f, const char *key, const yaml_node_t 
                  text != NULL                  ? "has no value"
                  : n->type == YAML_SCALAR_NODE ? "has a NUL in it"
                                                : "takes one value, no list and no keys",
-                 key, text != NULL ? ", or remove it" : "");
+                 key,
+                 text != NULL                   ? ", or remove it"
+                 : n->type == YAML_MAPPING_NODE ? ", in quotes if it begins with {"
+                                                : "");
     return NULL;
 }
 

@@ -22,10 +22,10 @@
 #define IN(fields) MQTT("from_kafka: [{name: a, topic: t,\n" fields "}]")
 #define X50 "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx"
 #define X250 X50 X50 X50 X50 X50
-#define BOTH                                                                                      \
-    MQTT("to_kafka: [{name: a, filter: 'cars/+/gps', topic: t, key: '{{x}}{level:2}', direct: "   \
-         "yes}],"                                                                                 \
-         "from_kafka: [{name: B-1, topic: u, to: 'in/${key}/go', expiry: 1d, retain: on, start: " \
+#define BOTH                                                                                     \
+    MQTT("to_kafka: [{name: a, filter: 'cars/+/gps', topic: t, key: '{{x}}{level:2}', direct: "  \
+         "yes}],"                                                                                \
+         "from_kafka: [{name: B-1, topic: u, to: 'in/{key}/go', expiry: 1d, retain: on, start: " \
          "oldest}]")
 
 static struct config c, next, merged;
@@ -71,7 +71,7 @@ static void the_table_has_every_field_and_the_print_reads_back(void **state)
     assert_string_equal(in->name, "B-1");
     assert_string_equal(in->topic, "u");
     assert_string_equal(in->filter, "@m:in/+/go");
-    assert_string_equal(in->template, "in/${key}/go");
+    assert_string_equal(in->template, "in/{key}/go");
     assert_true(in->imports && in->retains && in->starts_oldest && in->expiry_ms == 86400000);
     config_print(&c, &printed);
     dun_buf_byte(&printed, 0);
@@ -111,6 +111,14 @@ static void a_mistake_gets_one_error_with_its_line(void **state)
         {OUT("filter: \"a\\n\""), "control characters"},
         {OUT("filter: xxx" X250), "at most 255 bytes"},
         {OUT("filter: a, key: '{level:2}'"), ":5: mqtt.to_kafka.a.key: \"{level:2}\": the filter"},
+        {OUT("filter: a, key: '%c'"), "without $ or %"},
+        {OUT("filter: a, key: 'a/%u'"), "without $ or %"},
+        {OUT("filter: a, key: {client}"), "in quotes if it begins with {"},
+        {OUT("filter: 'a/*'"), "write + for any one level"},
+        {OUT("filter: 'a/%u/b'"), "write + for any one level"},
+        {IN("to: 'a/${key}'"), "without $ or %"},
+        {TREE BROKERS "mqtt: {namespace: '@m', to_kafka: [{name: a, filter: $SYS/a, topic: t}]}",
+         "unless you set mqtt.events_topic"},
         {OUT("filter: a, direct: maybe"), "neither true nor false"},
         {OUT("filter: +/e, direct: true"), "matches mqtt.events_topic"},
         {OUT("filter: a/+}, {name: a"), "is the name of another route"},
