@@ -200,7 +200,7 @@ story('the backlog of a renamed export is dropped with a warning', async () => {
 });
 
 story('a session whose filter has become a direct route gets its waiting messages, and the log tells of it', async () => {
-  const route = { name: 'gps', filter: 'gps/#', topic: await kafka.createTopic('gps') };
+  const route = { name: 'gps', filter: 'gps/#', topic: await kafka.createTopic('later') };
   const [n1] = (await (await planOnDisk({ to_kafka: [route] })).start()).peers;
   const office = () => mqttClient(n1, { version: 4, clientId: 'office', clean: false });
   await (await office()).subscribe('gps/+', { qos: 1 });
