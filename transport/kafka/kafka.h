@@ -83,6 +83,7 @@ struct kafka_options {
     bool ignores_ids;       /* epochs leave the topic's id out, as before librdkafka 2.3 */
     bool offline;           /* for kafka_check(): the clients contact nobody */
     bool is_quiet;          /* another client of this peer logs the state of the connection */
+    uint32_t linger_ms;     /* a producer's default for linger.ms; 0: the usual one */
     uint64_t max_memory; /* bytes of fetched records that wait, and of records on their way out */
     const struct store_namespace *namespaces; /* what the feeds' store keeps; see store_config */
     uint32_t namespace_count;

@@ -197,6 +197,7 @@ static rd_kafka_conf_t *configure(struct producer *p, char *why, size_t size)
     for (size_t i = 0; i < DUN_COUNT(defaults); i++)
         if (conf_setting(p->o, defaults[i].name) == NULL)
             conf_set(conf, defaults[i].name, defaults[i].value);
+    if (p->o->linger_ms != 0) conf_default(conf, p->o, "linger.ms", p->o->linger_ms);
     conf_set(conf, "enable.idempotence", "true"); /* implies acks=all */
     conf_set_u64(conf, "queue.buffering.max.kbytes", p->window.size / 1024);
     conf_default(conf, p->o, "queue.buffering.max.messages", WINDOW_RECORDS_MAX);

@@ -15,6 +15,7 @@
 enum {
     BUSY_MS = 2,
     IDLE_MS = 25,
+    EXPORT_LINGER_MS = 10,
     STATUS_MS = 200,
     LAST_SEND_MS = 300, /* a peer that stops goes on exporting for at most so long */
     KEEP_WITHOUT_KAFKA_MS = 10000,
@@ -268,6 +269,8 @@ static bool open_writers(struct route_runner *r, char *why, size_t why_size)
     route_writer_init(&r->exporter, &s->options, r->route, &s->topics.at[r->index], s->partitioner);
     r->exporter.options.is_quiet = true; /* the client of topics.h tells of an outage */
     r->direct = r->exporter;
+    /* No device waits for an export, and larger batches cost the peer and the brokers much less. */
+    r->exporter.options.linger_ms = EXPORT_LINGER_MS;
     r->exporter.ops = (struct kafka_ops){.ctx = r, .replied = on_export_reply};
     r->direct.ops =
         (struct kafka_ops){.ctx = r, .replied = on_direct_reply, .stalled = on_direct_stall};
