@@ -36,25 +36,28 @@ function families(text) {
   return found.map(([, name, help, type]) => ({ name, help, type }));
 }
 
-function tableOf(text) {
-  const rows = families(text).map(
+function tableOf(list) {
+  const rows = list.map(
     ({ name, type, help }) => `| \`${name}\` | ${type} | ${help.replaceAll('|', '\\|')} |`,
   );
   return ['| metric | type | meaning |', '|---|---|---|', ...rows].join('\n');
 }
 
 const DOC = 'docs/reference/metrics.md';
-const TABLE = /\| metric \| type \| meaning \|\n(?:\|.*\n)+/;
+const TABLE = /\| metric \| type \| meaning \|\n(?:\|.*\n)+/g;
 
 story('promtool finds no fault in the answer', async () => {
   assert.equal(promtool(['check', 'metrics'], await metrics(n1)), '');
 });
 
 story('docs/reference/metrics.md has every metric with its meaning', async () => {
-  const want = `${tableOf(await metrics(n1))}\n`;
-  if (process.argv.includes('--write'))
-    writeFileSync(join(root, DOC), read(DOC).replace(TABLE, () => want));
-  assert.equal(TABLE.exec(read(DOC))?.[0], want, 'run tests/e2e/ops/metrics.mjs --write');
+  const all = families(await metrics(n1));
+  const want = [false, true].map((ofRoutes) => `${tableOf(all.filter(({ name }) => name.startsWith('dunlin_route_') === ofRoutes))}\n`);
+  if (process.argv.includes('--write')) {
+    let i = 0;
+    writeFileSync(join(root, DOC), read(DOC).replace(TABLE, () => want[i++]));
+  }
+  assert.deepEqual(read(DOC).match(TABLE), want, 'run tests/e2e/ops/metrics.mjs --write');
 });
 
 story('alerts and dashboard ask for metrics that exist', async () => {
