@@ -24,8 +24,8 @@ enum {
 
 /* The numbers are in logs and files. */
 enum route_flag {
-    ROUTE_IMPORTS = 1,          /* CLAIM: `filter` is a topic of Kafka */
-    ROUTE_OWES_GAP = 1 << 1,    /* SAVE: Kafka has no record yet that tells of the last loss */
+    ROUTE_IMPORTS = 1,       /* CLAIM: `filter` is a topic of Kafka */
+    ROUTE_OWES_GAP = 1 << 1, /* SAVE: no record tells of the last loss yet. CLAIM: it is a loss. */
     ROUTE_LACKS_KAFKA = 1 << 2, /* SAVE: a voter that reaches Kafka should take the route */
     ROUTE_LETS_GO = 1 << 3      /* SAVE */
 };

@@ -26,7 +26,8 @@ struct session_route *session_route_find(const struct session_table *t, struct r
     DUN_LIST_EACH (route, &t->routes, struct session_route, link)
         if (has_name(route, key) &&
             (is_export(route) ? key.topic.len == 0
-                              : dun_slice_eq(dun_blob_text(route->source), key.topic)))
+                              : rules_import_shares_positions(
+                                    dun_slice_eq(dun_blob_text(route->source), key.topic))))
             return route;
     return NULL;
 }
@@ -172,8 +173,10 @@ static void claim_route(struct session_run *run, struct session_route *route,
 {
     struct session_table *t = run->table;
     bool imports = (e->flags & ROUTE_IMPORTS) != 0;
-    if (route != NULL && !dun_slice_eq(dun_blob_text(route->source), e->filter))
+    if (route != NULL && !dun_slice_eq(dun_blob_text(route->source), e->filter)) {
+        if (!rules_filter_keeps_backlog()) backlog_claim_drop(t->states.backlogs, &route->claim);
         backlog_claim_move(t->states.backlogs, &route->claim, run->root, e->filter);
+    }
     if (route == NULL) {
         route = add_route(t, run->root, e->client);
         route->state = (struct route_state){
@@ -181,8 +184,9 @@ static void claim_route(struct session_run *run, struct session_route *route,
     }
     struct route_state *state = &route->state;
     /* The part of the log that is lost may have had messages for it. */
-    if (state->epoch != run->epoch && !imports) {
-        state->flags |= ROUTE_OWES_GAP;
+    if ((state->epoch != run->epoch && !imports) ||
+        rules_claim_counts_loss((e->flags & ROUTE_OWES_GAP) != 0)) {
+        if (!imports) state->flags |= ROUTE_OWES_GAP;
         add_losses(run, state, 1);
     }
     if (state->seq > run->head) state->seq = run->head;

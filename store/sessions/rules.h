@@ -31,6 +31,9 @@
     X(IMPORT_UNSAVED, import_unsaved, "a record is imported without its position")               \
     X(IMPORT_OVERTAKES, import_overtakes, "a record is imported after a lost one")               \
     X(ROUTE_UNFENCED, route_unfenced, "a route's earlier holder goes on importing")              \
+    X(IMPORT_IGNORES_TOPIC, import_ignores_topic, "a new topic is read from the old position")   \
+    X(FILTER_DROPS_BACKLOG, filter_drops_backlog, "an export's new filter has no backlog")       \
+    X(CLAIM_HIDES_LOSS, claim_hides_loss, "a changed route loses messages uncounted")            \
     X(STREAM_DROPS_USERS, stream_drops_users, "a snapshot forgets the users of values")          \
     X(STREAM_DROPS_SESSIONS, stream_drops_sessions, "a snapshot forgets the sessions")
 
@@ -184,6 +187,24 @@ static inline bool rules_route_refuses_skip(bool skips)
 static inline bool rules_route_has_fence(void)
 {
     return !DUN_MUTATE(MUTATION_ROUTE_UNFENCED);
+}
+
+/* One topic's offsets say nothing about the records of another. */
+static inline bool rules_import_shares_positions(bool has_same_topic)
+{
+    return has_same_topic || DUN_MUTATE(MUTATION_IMPORT_IGNORES_TOPIC);
+}
+
+/* Only the old filter's backlog has the messages that have left the history. */
+static inline bool rules_filter_keeps_backlog(void)
+{
+    return !DUN_MUTATE(MUTATION_FILTER_DROPS_BACKLOG);
+}
+
+/* The holder's first save may be lost, and its successor would see no change. */
+static inline bool rules_claim_counts_loss(bool causes_one)
+{
+    return causes_one && !DUN_MUTATE(MUTATION_CLAIM_HIDES_LOSS);
 }
 
 static inline bool rules_snapshot_has_users(void)

@@ -105,6 +105,7 @@ static const struct sim_schedule stories[] = {
     {"late_wills", sim_late_wills},
     {"chains", sim_chains},
     {"routes", sim_routes},
+    {"changed_routes", sim_changed_routes},
     {"unused_export", sim_unused_export},
 };
 

@@ -21,7 +21,7 @@ void export_begin(struct route_export *x)
     x->alone_to = x->lost_ms = x->stuck_ms = 0;
     x->gaps_sent = 0;
     x->has_failed = false;
-    x->owes_gap = (s->flags & ROUTE_OWES_GAP) != 0 || x->holder->losses != 0;
+    x->owes_gap = (s->flags & ROUTE_OWES_GAP) != 0;
 }
 
 void export_answer(struct route_export *x, uint64_t cookie, dun_err e)

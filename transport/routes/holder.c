@@ -109,10 +109,19 @@ static bool wants_route(const struct route_holder *h, const struct route_moment 
     return now->now_ms - h->changed_ms >= (uint64_t)silence_ms;
 }
 
+static bool begins_late(const struct route_holder *h, const struct route_state *before)
+{
+    return h->awaited_upgrade && before->holder[0] == '\0' && !h->route->imports;
+}
+
 /* An earlier attempt may still arrive, so all have the same connection. */
-static void claim(struct route_holder *h, const struct route_moment *now, uint64_t first_seq)
+static void claim(struct route_holder *h, const struct route_moment *now, uint64_t first_seq,
+                  bool drops_backlog)
 {
     const struct route *r = h->route;
+    h->drops_backlog = drops_backlog;
+    uint64_t flags = (r->imports ? ROUTE_IMPORTS : 0) |
+                     (drops_backlog || begins_late(h, &h->view.state) ? ROUTE_OWES_GAP : 0);
     const char *source = r->imports ? r->topic : r->filter + h->key.root.len;
     if (h->conn == 0) h->conn = dun_prng_next(&h->prng) | 1;
     h->claim_due_ms = now->now_ms + CLAIM_AGAIN_MS;
@@ -120,7 +129,7 @@ static void claim(struct route_holder *h, const struct route_moment *now, uint64
                  &(struct session_entry){.type = SESSION_ROUTE_CLAIM,
                                          .conn = h->view.state.conn,
                                          .id = h->view.state.number,
-                                         .flags = r->imports ? ROUTE_IMPORTS : 0,
+                                         .flags = flags,
                                          .seq = first_seq,
                                          .peer = dun_slice_str(h->host->name),
                                          .client = h->key.name,
@@ -131,25 +140,24 @@ static void claim(struct route_holder *h, const struct route_moment *now, uint64
 static enum holder_change take(struct route_holder *h, const struct route_moment *now,
                                const struct route_state *before)
 {
-    /* The store has counted this one. */
+    /* The store has counted these with the claim. */
     if (before->holder[0] != '\0' && before->epoch != h->view.state.epoch && !h->route->imports)
         log_loss(h, now, "takeover",
                  "the namespace has a new epoch, as after a restore, so messages may be gone that "
                  "Kafka lacked",
                  "none is needed if that was meant");
     if (h->drops_backlog && h->route->imports)
-        holder_report_loss(h, now, "takeover",
-                           "the topic has changed, so unread records of the last one stay in Kafka",
-                           "none is needed if it had no lag; else import it again under this name");
+        log_loss(h, now, "takeover",
+                 "the topic has changed, so unread records of the last one stay in Kafka",
+                 "none is needed if it had no lag; else import it again under this name");
     else if (h->drops_backlog)
-        holder_report_loss(h, now, "takeover",
-                           "the filter has changed while messages of the old one waited for Kafka",
-                           "change a filter only while the route has no lag");
-    if (h->begins_late && before->holder[0] == '\0' && !h->route->imports)
-        holder_report_loss(
-            h, now, "start",
-            "Kafka lacks what was published for this export before the cluster's upgrade",
-            "run dunlin cluster upgrade before you configure a route");
+        log_loss(h, now, "takeover",
+                 "the filter has changed while messages of the old one waited for Kafka",
+                 "change a filter only while the route has no lag");
+    if (begins_late(h, before))
+        log_loss(h, now, "start",
+                 "Kafka lacks what was published for this export before the cluster's upgrade",
+                 "run dunlin cluster upgrade before you configure a route");
     h->holds = true;
     h->number = 0;
     h->saved_ms = 0;
@@ -169,7 +177,7 @@ enum holder_change holder_look(struct route_holder *h, const struct route_moment
     for (uint32_t i = 0; i < LOSS_CAUSES_MAX; i++)
         log_cause(h, now, &h->causes[i]);
     const struct store *store = now->may_hold ? h->host->lock(h->host->ctx, h->key.group) : NULL;
-    h->begins_late |= now->needs_upgrade;
+    h->awaited_upgrade |= now->needs_upgrade;
     if (store == NULL) {
         h->changed_ms = now->now_ms;
         return h->holds ? lose(h) : HOLDER_SAME;
@@ -182,8 +190,8 @@ enum holder_change holder_look(struct route_holder *h, const struct route_moment
     uint64_t first_seq =
         s->holder[0] == '\0' ? store_route_recent(store, h->key, since_ms) : h->view.head;
     bool is_ours = h->conn != 0 && s->conn == h->conn;
-    if (!is_ours)
-        h->drops_backlog = store_route_would_drop(store, h->key, dun_slice_str(h->route->filter));
+    bool drops_backlog =
+        !is_ours && store_route_would_drop(store, h->key, dun_slice_str(h->route->filter));
     h->host->unlock(h->host->ctx, h->key.group);
 
     if (h->changed_ms == 0 || s->conn != before.conn || s->number != before.number)
@@ -191,6 +199,7 @@ enum holder_change holder_look(struct route_holder *h, const struct route_moment
     if (h->holds)
         return is_ours && s->refusal == DUN_OK && s->epoch == h->view.epoch ? HOLDER_SAME : lose(h);
     if (is_ours) return take(h, now, &before);
-    if (now->now_ms >= h->claim_due_ms && wants_route(h, now)) claim(h, now, first_seq);
+    if (now->now_ms >= h->claim_due_ms && wants_route(h, now))
+        claim(h, now, first_seq, drops_backlog);
     return HOLDER_SAME;
 }

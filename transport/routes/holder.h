@@ -55,11 +55,11 @@ struct route_holder {
     struct dun_prng prng;
     struct route_view view; /* as of the last holder_look() */
     bool holds;
-    bool drops_backlog; /* see store_route_would_drop() */
-    bool begins_late;   /* the route has had to wait for the cluster's upgrade */
-    uint64_t conn;      /* also while it claims; otherwise 0 */
-    uint64_t number;    /* of its last operation */
-    uint64_t losses;    /* that it has yet to save */
+    bool drops_backlog;   /* its last claim does; see store_route_would_drop() */
+    bool awaited_upgrade; /* the route has had to wait for the cluster's upgrade */
+    uint64_t conn;        /* also while it claims; otherwise 0 */
+    uint64_t number;      /* of its last operation */
+    uint64_t losses;      /* that it has yet to save */
     uint64_t started_wall_ms, changed_ms, claim_due_ms, saved_ms;
     struct loss_cause causes[LOSS_CAUSES_MAX];
 };

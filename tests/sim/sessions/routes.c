@@ -2,7 +2,8 @@
  * (1) Each committed message that matches reaches Kafka, or a loss is reported and a later record tells of it.
  * (2) No loss is reported without a cause, and no imported message is exported.
  * (3) Each record enters the tree exactly once, in its partition's order.
- * (4) An export that nobody holds is dropped after ROUTE_UNUSED_MS, and an import is kept. */
+ * (4) An export that nobody holds is dropped after ROUTE_UNUSED_MS, and an import is kept.
+ * (5) An export with a new filter keeps the backlog that matches it, and an import has a position in each topic. */
 #include "tests/sim/sessions/stories.h"
 
 #include "base/alloc.h"
@@ -20,22 +21,26 @@
 enum { VOTERS = 3, PARTITIONS = 3, OFFSETS = 1 << 13, FLIGHTS = 64, TICK_MS = 10, ROUNDS = 8 };
 enum { AGED_MS = 12000 /* history_size spares younger messages */, PAYLOAD = 200 };
 enum way { EXPORT, IMPORT, WAYS };
+enum edition { USUAL, OTHER, EDITIONS };                     /* of the voters' file */
 enum cause { NO_CAUSE, BAD_RECORDS, LITTLE_MEMORY, CAUSES }; /* of losses */
 enum fault { KILL, FREEZE, STALL, LET_GO, LOSE_OPERATIONS, FAIL_RECORDS, OUTAGE, FAULTS };
 /* The first byte of a payload. Kafka refuses POISON with its batch, and the producer refuses HUGE. */
 enum kind { PLAIN = 'a', POISON, HUGE, UNMATCHED, RECORD };
 
-/* The export's filter matches the imported messages too. */
-static const struct route routes[WAYS] = {{.name = "out", .topic = "out", .filter = ROOT "cars/#"},
-                                          {.name = "in",
-                                           .topic = "in",
-                                           .filter = ROOT "cars/+/command",
-                                           .template = "cars/{key}/command",
-                                           .imports = true}};
+#define IMPORT_FROM(source)                                               \
+    {                                                                     \
+        .name = "in", .topic = (source), .filter = ROOT "cars/+/command", \
+        .template = "cars/{key}/command", .imports = true                 \
+    }
+
+/* The usual export's filter matches the imported messages too. */
+static const struct route routes[EDITIONS][WAYS] = {
+    {{.name = "out", .topic = "out", .filter = ROOT "cars/#"}, IMPORT_FROM("in")},
+    {{.name = "out", .topic = "out", .filter = ROOT "cars/+/gps"}, IMPORT_FROM("other")}};
 
 struct payload {
-    uint8_t kind, partition;
-    uint16_t number; /* of a device's publish, or the offset of a record */
+    uint8_t kind, partition; /* The other topic's partitions follow those of the usual one. */
+    uint16_t number;         /* of a device's publish, or the offset of a record */
 };
 
 struct flight {
@@ -46,6 +51,7 @@ struct flight {
 struct voter {
     struct bridge *bridge;
     uint32_t index;
+    enum edition edition;
     struct route_host host;
     struct route_holder holders[WAYS];
     struct route_export export;
@@ -62,7 +68,10 @@ struct bridge {
     struct store_namespace spaces[2];
     struct voter voters[VOTERS];
     bool has_load, has_export, loses_operations, fails_records, is_down;
-    uint16_t published, ends[PARTITIONS];
+    enum edition edition,
+        exported_edition; /* of a voter that starts, and of the export's last holder */
+    bool has_changed, has_narrowed;
+    uint16_t published, ends[EDITIONS * PARTITIONS];
     uint32_t partition_count;
     struct {
         struct payload committed, written;
@@ -165,10 +174,12 @@ static void fetch_records(struct voter *v)
         import_place(in, in->count, 0);
     for (uint32_t tries = 0; tries < 8 && import_has_room(in); tries++) {
         uint8_t partition = (uint8_t)world_draw(b->w, b->partition_count);
-        struct payload p = {RECORD, partition, (uint16_t)in->partitions[partition].position.next};
+        struct payload p = {RECORD, (uint8_t)(v->edition * PARTITIONS + partition),
+                            (uint16_t)in->partitions[partition].position.next};
         struct route_record record = {.value = dun_slice(&p, sizeof p)};
         if (!lacks_key(b, p.number)) record.key = dun_slice(&"xyz"[partition], 1);
-        if (p.number < b->ends[partition]) import_record(in, &v->now, partition, p.number, &record);
+        if (p.number < b->ends[p.partition])
+            import_record(in, &v->now, partition, p.number, &record);
     }
 }
 
@@ -219,6 +230,7 @@ static void start_routes(struct bridge *b, uint32_t index)
     memset(v, 0, sizeof *v);
     v->bridge = b;
     v->index = index;
+    v->edition = b->edition;
     v->runs = true;
     v->host = (struct route_host){.ctx = v,
                                   .lock = lock_store,
@@ -230,8 +242,8 @@ static void start_routes(struct bridge *b, uint32_t index)
                                   .message_max = PAYLOAD,
                                   .log = b->w->trace ? &b->w->hosts[index].log : NULL};
     for (enum way way = 0; way < WAYS; way++)
-        holder_init(&v->holders[way], &routes[way], &v->host, dun_prng_next(&b->w->prng),
-                    wall_ms(b->w));
+        holder_init(&v->holders[way], &routes[v->edition][way], &v->host,
+                    dun_prng_next(&b->w->prng), wall_ms(b->w));
     v->export.holder = &v->holders[EXPORT];
     v->export.send = send_record;
     v->export.ctx = v;
@@ -248,7 +260,11 @@ static void look(struct voter *v)
     enum holder_change change =
         b->has_export ? holder_look(&v->holders[EXPORT], &v->now) : HOLDER_SAME;
     if (change == HOLDER_LOST) purge_records(v);
-    if (change == HOLDER_TOOK) export_begin(&v->export);
+    if (change == HOLDER_TOOK) {
+        b->has_narrowed |= v->edition == OTHER && b->exported_edition == USUAL;
+        b->exported_edition = v->edition;
+        export_begin(&v->export);
+    }
     if (holder_look(&v->holders[IMPORT], &v->now) == HOLDER_TOOK) import_begin(&v->import);
 }
 
@@ -288,7 +304,8 @@ static void run(struct bridge *b, uint64_t ms)
     struct world *w = b->w;
     for (uint64_t end_ms = w->now_ms + ms; w->now_ms < end_ms && !w->failed;) {
         world_run(w, TICK_MS);
-        if (b->has_load && one_in(b, 12)) b->ends[world_draw(w, b->partition_count)]++;
+        if (b->has_load && one_in(b, 12))
+            b->ends[b->edition * PARTITIONS + world_draw(w, b->partition_count)]++;
         for (struct voter *v = b->voters; v < b->voters + VOTERS; v++) {
             if (!v->runs || w->hosts[v->index].frozen) continue;
             if (b->has_load && one_in(b, 24))
@@ -376,7 +393,7 @@ static bool has_caught_up(const struct bridge *b, uint32_t host)
     struct route_view out = view_at(b, host, EXPORT);
     store_route_positions(b->w->hosts[host].store, b->voters[host].holders[IMPORT].key, at);
     for (uint32_t i = 0; i < PARTITIONS; i++)
-        if (at[i].next != b->ends[i]) return false;
+        if (at[i].next != b->ends[b->edition * PARTITIONS + i]) return false;
     return out.state.seq == out.head;
 }
 
@@ -409,12 +426,12 @@ static void check_export(struct bridge *b)
         written++;
     }
     EXPECT(b->w, written != 0 && losses >= refused);
-    EXPECT(b->w, losses == 0 || refused != 0 || b->cause == LITTLE_MEMORY);
+    EXPECT(b->w, losses == 0 || refused != 0 || b->cause == LITTLE_MEMORY || b->has_narrowed);
 }
 
 static void check_import(struct bridge *b)
 {
-    uint32_t next[PARTITIONS] = {0}, skipped = 0;
+    uint32_t next[EDITIONS * PARTITIONS] = {0}, skipped = 0;
     for (uint32_t seq = 0; seq < OFFSETS; seq++) {
         struct payload p = b->tree[seq].committed;
         if (p.kind != RECORD) continue;
@@ -422,21 +439,23 @@ static void check_import(struct bridge *b)
         EXPECT(b->w, p.number == next[p.partition]);
         next[p.partition]++;
     }
-    for (uint32_t i = 0; i < PARTITIONS; i++) {
+    for (uint32_t i = b->edition * PARTITIONS; i < (b->edition + 1) * PARTITIONS; i++) {
         EXPECT(b->w, next[i] == b->ends[i] || (lacks_key(b, next[i]) && next[i] + 1 == b->ends[i]));
         for (uint32_t offset = 0; offset < b->ends[i]; offset++)
             skipped += lacks_key(b, offset);
     }
-    EXPECT(b->w, view_at(b, 0, IMPORT).state.losses == skipped);
+    uint64_t losses = view_at(b, 0, IMPORT).state.losses;
+    EXPECT(b->w, b->has_changed ? losses > skipped : losses == skipped);
 }
 
 /* ---- stories ---- */
 
-static struct bridge *start(struct world *w, enum cause cause)
+static struct bridge *start(struct world *w, enum cause cause, enum edition edition)
 {
     struct bridge *b = dun_calloc(1, sizeof *b);
     b->w = w;
     b->cause = cause;
+    b->edition = b->exported_edition = edition;
     b->partition_count = PARTITIONS - 1;
     b->spaces[1] = (struct store_namespace){.name = "@t",
                                             .history_size = 2,
@@ -468,27 +487,55 @@ static void finish(struct bridge *b)
     dun_free(b);
 }
 
-static void routes_outlive_faults(struct world *w)
+static void settle_and_check(struct bridge *b)
 {
-    struct bridge *b = start(w, w->seed % CAUSES);
-    for (uint32_t round = 0; round < ROUNDS && !w->failed; round++) {
-        if (round == ROUNDS / 2) b->partition_count++;
-        if (round == w->seed % ROUNDS) replace_all_in_outage(b);
-        disturb(b, world_draw(w, FAULTS));
-    }
     b->has_load = false;
     catch_up(b);
     publish(&b->voters[0], PLAIN); /* tells of the last loss */
     catch_up(b);
     check_export(b);
     check_import(b);
+}
+
+static void routes_outlive_faults(struct world *w)
+{
+    struct bridge *b = start(w, w->seed % CAUSES, USUAL);
+    for (uint32_t round = 0; round < ROUNDS && !w->failed; round++) {
+        if (round == ROUNDS / 2) b->partition_count++;
+        if (round == w->seed % ROUNDS) replace_all_in_outage(b);
+        disturb(b, world_draw(w, FAULTS));
+    }
+    settle_and_check(b);
+    finish(b);
+}
+
+/* The voters restart in turn with another file, and then with the first. Kafka is down for so long before that
+ * only the backlog has the older messages. */
+static void changed_routes(struct world *w)
+{
+    struct bridge *b = start(w, NO_CAUSE, w->seed % EDITIONS);
+    for (uint32_t change = 0; change < 2 && !w->failed; change++) {
+        b->has_load = b->is_down = b->has_changed = true;
+        run(b, AGED_MS + 2000);
+        b->edition = b->edition == USUAL ? OTHER : USUAL;
+        b->loses_operations = one_in(b, 2);
+        for (uint32_t i = 0, first = world_draw(w, VOTERS); i < VOTERS; i++) {
+            struct voter *v = &b->voters[(first + i) % VOTERS];
+            if (one_in(b, 2)) let_go(v);
+            kill_voter(b, v, world_draw(w, 6000), one_in(b, 2));
+            if (one_in(b, 4)) b->is_down = false;
+        }
+        b->is_down = false;
+        disturb(b, world_draw(w, FAULTS));
+        settle_and_check(b);
+    }
     finish(b);
 }
 
 /* The log that a backup lacks may have had messages for the export. */
 static void restored_routes(struct world *w)
 {
-    struct bridge *b = start(w, NO_CAUSE);
+    struct bridge *b = start(w, NO_CAUSE, USUAL);
     b->has_load = false;
     catch_up(b);
     world_crash(w, "012");
@@ -520,7 +567,7 @@ static void expect_routes(struct bridge *b, bool has_export)
 
 static void unused_export(struct world *w)
 {
-    struct bridge *b = start(w, NO_CAUSE);
+    struct bridge *b = start(w, NO_CAUSE, USUAL);
     b->has_load = b->has_export = false;
     if (w->seed % 2 == 0) {
         /* The voter that is away may be the only one that has the route in its file. */
@@ -541,6 +588,11 @@ static void unused_export(struct world *w)
 bool sim_routes(bool trace)
 {
     return world_tell(routes_outlive_faults, 100, trace) && world_tell(restored_routes, 4, trace);
+}
+
+bool sim_changed_routes(bool trace)
+{
+    return world_tell(changed_routes, 40, trace);
 }
 
 bool sim_unused_export(bool trace)

@@ -11,6 +11,7 @@ bool sim_mqtt_sessions(bool trace);
 bool sim_late_wills(bool trace);
 bool sim_chains(bool trace);
 bool sim_routes(bool trace);
+bool sim_changed_routes(bool trace);
 bool sim_unused_export(bool trace);
 
 struct world;
