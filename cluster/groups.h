@@ -7,8 +7,6 @@
 #include "cluster/local.h"
 #include "cluster/vsr/vsr.h"
 
-enum { GROUPS_MOVES_MAX = 4 /* the most groups being handed over or reconfigured at once */ };
-
 struct groups {
     const struct local *local;
     struct vsr_shared shared; /* what all groups use, such as the time, logger and store */

@@ -350,6 +350,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
         return DUN_OK;
     case NODE_EV_SEEDS: return set_join_addresses(n, ev);
     case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
+    case NODE_EV_PRIMARIES: n->local.config.wants_together = ev->wants_together; return DUN_OK;
     case NODE_EV_EDGE: return node_edge_request(n, ev->edge);
     case NODE_EV_SYNCED: node_groups_synced(n, ev->synced); return DUN_OK;
     case NODE_EV_REPORT: note_first_ready(n); return DUN_OK;

@@ -46,6 +46,7 @@ struct node_config {
     uint64_t replace_after_ms; /* a candidate replaces a voter that is dead for so long; 0: never */
     const char *cluster_name;  /* a valid name; NULL: none */
     bool existing;             /* it founds no cluster */
+    bool wants_together;       /* one voter should lead all groups */
     const char *zone;          /* at most DUN_ZONE_MAX bytes; NULL: none */
     struct dun_id id;          /* random; none: drawn from prng_seed and boot */
     const char *gossip_addr;   /* advertised "host:port" */
@@ -94,6 +95,7 @@ enum node_event_type {
     NODE_EV_CHANGE,     /* the operator changes the voters, or upgrades the cluster */
     NODE_EV_SEEDS,      /* new addresses to join by */
     NODE_EV_NAMESPACES, /* a reload: the store keeps these from now on */
+    NODE_EV_PRIMARIES,  /* a reload: node_config.wants_together */
     NODE_EV_EDGE,       /* a local client needs a channel that an edge may not have */
     NODE_EV_SYNCED,     /* the batch of a lane in node_out.batches was performed */
     NODE_EV_REPORT,     /* node_status() is about to be published, so a first "ready" counts */
@@ -111,7 +113,7 @@ struct node_event {
     uint64_t wall_ms; /* wall clock; may jump */
     enum node_event_type type;
     union {
-        bool stop_reserved;
+        bool stop_reserved, wants_together;
         bool starved; /* with NODE_EV_CPU_SHORT: it has waited for a processor more than it ran */
         enum journal_lane synced;
         struct {
@@ -318,8 +320,9 @@ struct node_status {
     struct identity_status identity;
     struct credentials_status credentials;
     struct retention_status retention;
-    bool contact;   /* we hear a majority and it hears us */
-    bool disk_lags; /* publishes would wait for our disk, but a majority has quick ones */
+    bool contact;        /* we hear a majority and it hears us */
+    bool wants_together; /* as in node_config */
+    bool disk_lags;      /* publishes would wait for our disk, but a majority has quick ones */
     uint64_t boot;
     uint32_t voters, voters_heard;
     uint32_t groups, groups_normal, groups_primary;

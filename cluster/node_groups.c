@@ -8,6 +8,7 @@
 
 enum {
     MOVE_TICK_MS = 100, /* how often we check if groups that we lead need another primary */
+    MOVES_MAX = 4,      /* groups that a voter hands over or reconfigures at once */
     IDLE_PARTS = 20,    /* each second's cleanup of all groups is split into this many parts */
     IDLE_PART_MS = 1000 / IDLE_PARTS,
     DROPS_MAX = 16,         /* the most DROP operations that one flush proposes */
@@ -198,12 +199,18 @@ void node_groups_synced(struct node *n, enum journal_lane lane)
 
 /* ---- ticks ---- */
 
+/* A voter that leads all groups has no more time for its stop than one that leads a share. */
+static uint32_t moves_max(const struct node *n)
+{
+    return n->groups.shared.together ? 4 * MOVES_MAX : MOVES_MAX;
+}
+
 static void reconfigure_tick(struct node *n)
 {
     uint32_t moving = 0;
     for (uint32_t g = 0; g < n->groups.count; g++)
         moving += vsr_is_primary(n->groups.at[g]) && vsr_moving(n->groups.at[g]);
-    for (uint32_t g = 0; g < n->groups.count && moving < GROUPS_MOVES_MAX; g++) {
+    for (uint32_t g = 0; g < n->groups.count && moving < moves_max(n); g++) {
         if (!reconfigure_group(&n->voters, g)) continue;
         moving++;
         groups_touch(&n->groups, g);
@@ -217,7 +224,7 @@ static void move_tick(struct node *n)
     uint32_t moving = 0;
     for (uint32_t g = 0; g < n->groups.count; g++)
         moving += vsr_moving(n->groups.at[g]);
-    for (uint32_t g = 0; g < n->groups.count && moving < GROUPS_MOVES_MAX; g++) {
+    for (uint32_t g = 0; g < n->groups.count && moving < moves_max(n); g++) {
         moving += vsr_handover(n->groups.at[g]);
         node_drain(n);
     }

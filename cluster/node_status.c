@@ -307,6 +307,7 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
     const struct vsr_shared *shared = &n->groups.shared;
     *s = (struct node_status){.voter = replica_in(n->groups.voter_slots, shared->replicas.self),
                               .contact = n->peers.hears_majority,
+                              .wants_together = n->local.config.wants_together,
                               .disk_lags = disks_work_without_ours(&n->peers),
                               .boot = n->local.config.boot,
                               .voters = n->groups.voters.count != 0 ? n->groups.voters.count

@@ -130,3 +130,14 @@ void roster_order(const struct roster *r, uint32_t group, uint8_t *order)
         order[at] = (uint8_t)i;
     }
 }
+
+void roster_common_turns(const struct roster *r, uint32_t group, uint8_t *turns)
+{
+    uint8_t own[DUN_VOTERS_MAX], common[DUN_VOTERS_MAX], turn_of_seat[DUN_VOTERS_MAX];
+    roster_order(r, group, own);
+    roster_order(r, 0, common);
+    for (uint32_t turn = 0; turn < r->count; turn++)
+        turn_of_seat[own[turn]] = (uint8_t)turn;
+    for (uint32_t rank = 0; rank < r->count; rank++)
+        turns[rank] = turn_of_seat[common[rank]];
+}

@@ -34,6 +34,8 @@ uint64_t roster_name_hash(const char *name, uint64_t seed); /* the same on every
 /* Fills @order[count] with all seats, the one preferred as the primary of @group first. Every peer
  * computes the same order, and it spreads the primaries evenly (rendezvous hashing). */
 void roster_order(const struct roster *r, uint32_t group, uint8_t *order);
+/* Fills @turns[count] with the places in @group's order, sorted by a preference that all groups share. */
+void roster_common_turns(const struct roster *r, uint32_t group, uint8_t *turns);
 
 enum { ROSTER_TEXT_MAX = DUN_VOTERS_MAX * (DUN_NAME_MAX + 1) };
 const char *roster_text(const struct roster *r, char out[ROSTER_TEXT_MAX]); /* "n1,n2,n3" */

@@ -29,6 +29,7 @@
     X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")          \
     X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")      \
     X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower")    \
+    X(TOGETHER_ALONE, together_alone, "a voter gathers the groups that another one spreads")       \
     X(CHANGE_WITHOUT_BASE, change_without_base, "a change applies to whatever list it finds")      \
     X(REPEAT_BEGINS_AGAIN, repeat_begins_again, "a repeat begins a cancelled change again")        \
     X(SEAL_AFTER_CANCEL, seal_after_cancel, "a change is made while its cancel is in the log")     \
@@ -407,6 +408,12 @@ static inline bool rules_redials(bool heard)
 static inline uint64_t rules_trusted_trip_ms(uint64_t own_ms, uint64_t majority_ms)
 {
     return own_ms < majority_ms || DUN_MUTATE(MUTATION_SLOW_VOTER_LEADS) ? own_ms : majority_ms;
+}
+
+/* Voters with different aims would hand groups back and forth; see (5) of vsr/vsr_handover.c. */
+static inline bool rules_voter_allows_together(bool wants_it)
+{
+    return wants_it || DUN_MUTATE(MUTATION_TOGETHER_ALONE);
 }
 
 /* A log that is not current is known to lag, so that new subscriptions wait for it. */

@@ -35,6 +35,7 @@ enum wire_header_flag {
     WIRE_WANTED = 1 << 2,    /* it knows the recipient as a voter, or as one that is to be */
     WIRE_SLOW_DISK = 1 << 3, /* a majority has much faster disks, so it should lead no group */
     WIRE_HUNG_DISK = 1 << 4, /* its disk hangs, so it can store nothing */
+    WIRE_TOGETHER = 1 << 5,  /* it wants one voter to lead all groups */
     WIRE_DISK_SHIFT = 8,     /* the bits from here on: how long its disk takes for a batch, */
     WIRE_DISK_UNIT_MS = 50   /* in this unit */
 };

@@ -263,6 +263,7 @@ void contact_refresh(struct peers *peers)
     uint32_t heard = groups_self_votes(peers->groups), prompt = heard;
     uint64_t reaches = 0, majority_ms = majority_trip_ms(peers);
     shared->round_trip_ms = shared->answering = shared->broken = 0;
+    shared->together = peers->local->config.wants_together;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         const struct contact *p = &peers->contacts[i];
         if (i == shared->replicas.self) continue;
@@ -276,6 +277,8 @@ void contact_refresh(struct peers *peers)
         if (p->link_lost) shared->broken |= replica_bit(i);
         if (contact && shared->fresh[i] && !dun_id_is_none(shared->replicas.ids[i]))
             shared->answering |= replica_bit(i);
+        if (shared->fresh[i] && replica_in(peers->groups->member_slots, i))
+            shared->together &= rules_voter_allows_together(p->wants_together);
         if (!replica_in(peers->groups->voter_slots, i)) continue;
         heard += contact;
         prompt += contact_is_mutual(peers, i);
@@ -366,6 +369,7 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     shared->majority = (h->flags & WIRE_CONTACT) != 0;
     if (h->sent_ms >= p->sent_ms) { /* no newer packet has overtaken this one */
         p->sent_ms = h->sent_ms;
+        p->wants_together = (h->flags & WIRE_TOGETHER) != 0;
         read_heard(peers, from, h);
     }
     struct flow *flow = &shared->outbox.flows[from];

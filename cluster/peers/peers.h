@@ -67,6 +67,7 @@ struct contact {
     uint64_t disk_ms;    /* its groups_disk_wait_ms() */
     bool slow_disk;      /* it says that it should lead no group */
     bool hung_disk;      /* it says that its disk hangs */
+    bool wants_together; /* as in node_config */
     /* Sets of slots. The replica receives packets from the peers in `hears`. It considers those in
      * `reaches` usable, which means connected well enough to be a primary. */
     uint64_t hears, reaches;

@@ -99,6 +99,7 @@ struct vsr_shared {
     uint64_t echo_ms; /* it was sent after this time by our clock; 0: nothing known */
     bool majority;    /* its sender is in contact with a majority */
     bool draining;
+    bool together;         /* one voter should lead all groups; see (4) of vsr_handover.c */
     uint32_t max_inflight; /* operations of a group that are prepared and not yet committed */
     /* The logs of all groups have one budget; a voter that needs more gets a snapshot. A log is
      * trimmed for it only down to its share, log_bytes_max. */

@@ -56,7 +56,7 @@ static bool is_source(const struct vsr *v, uint32_t i)
            vsr_config_cmp(p->log_view, v->offer.view) == 0;
 }
 
-/* The primaries are spread over the peers, so all donors are used. */
+/* If the primaries are spread over the peers, all donors are used. */
 static bool leads_offer(const struct vsr *v, uint32_t i)
 {
     const struct roster *roster = &v->offer.roster;

@@ -1,6 +1,6 @@
 /* cluster/vsr/vsr_handover.c: which peer may take a group over, and the planned way to do so.
- * Why: primaries should be spread over the peers, and a peer that stops should lead nothing. Both
- * are a view change that begins while the old primary still works, so it costs no waiting.
+ * Why: primaries should be where the operator wants them, and a peer that stops should lead nothing.
+ * Both are a view change that begins while the old primary still works, so it costs no waiting.
  * (1) The next primary holds the whole log before the view changes. Until then the old primary
  *     takes no new operations.
  * (2) A group that comes back after a handover is handed over later each time: the peer that lost
@@ -8,7 +8,12 @@
  * (3) After several links have failed, there may be no voter that reaches all others, as in a ring
  *     of four. Each primary is then out of reach of some voter. If that voter called the next view,
  *     views would change for ever. So one voter, the centre, leads all groups, and a voter that
- *     cannot reach the centre keeps quiet. */
+ *     cannot reach the centre keeps quiet.
+ * (4) Each group prefers the voters in its own order, which spreads the primaries. To keep them together,
+ *     all groups prefer one order instead. That only decides which view is called, and never who leads a
+ *     view. So voters with different settings, or of an earlier release, agree on every primary.
+ * (5) A voter keeps them together only if all voters that it hears want that. One that spreads them hands
+ *     a group only to a voter that hears the same ones, and so spreads them too. No group goes back and forth. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -16,6 +21,21 @@
 bool vsr_handover_pending(const struct vsr *v)
 {
     return v->handover_to != REPLICA_NONE;
+}
+
+/* The place in v->order of the voter that is preferred with @rank. */
+static uint32_t turn_of(const struct vsr *v, uint32_t rank)
+{
+    return v->shared->together ? v->common_turns[rank] : rank;
+}
+
+static struct vsr_view next_view_in_turn(const struct vsr *v, uint32_t turn)
+{
+    struct vsr_view view = v->view;
+    do
+        view.num++;
+    while (vsr_view_number(view) % v->roster.count != turn);
+    return view;
 }
 
 /* May @p lead a view that begins because its primary failed? */
@@ -90,12 +110,14 @@ struct vsr_view vsr_handover_next_view(const struct vsr *v)
     uint32_t centre = vsr_handover_centre(v);
     /* A centre whose view failed lets the others try. */
     bool to_centre = centre != REPLICA_NONE && centre != v->order[number % count];
+    uint32_t rank = 0;
+    while (turn_of(v, rank) != number % count)
+        rank++;
     for (uint32_t k = 1; k <= count; k++) {
-        uint32_t p = v->order[(number + k) % count];
-        if (to_centre ? p == centre : can_lead(v, p))
-            return (struct vsr_view){v->view.era, v->view.num + k};
+        uint32_t turn = turn_of(v, (rank + k) % count), p = v->order[turn];
+        if (to_centre ? p == centre : can_lead(v, p)) return next_view_in_turn(v, turn);
     }
-    return (struct vsr_view){v->view.era, v->view.num + 1};
+    return next_view_in_turn(v, turn_of(v, (rank + 1) % count));
 }
 
 /* Does @p hear every voter that we hear, and is it heard by them? If not, a voter without contact
@@ -128,7 +150,7 @@ static uint32_t better_primary(const struct vsr *v)
     const struct vsr_shared *shared = v->shared;
     bool preferred = true;
     for (uint32_t k = 0; k < v->roster.count; k++) {
-        uint32_t i = v->order[k];
+        uint32_t i = v->order[turn_of(v, k)];
         if (!replica_in(v->members, i)) continue;
         if (i == shared->replicas.self) {
             preferred = shared->draining;

@@ -196,6 +196,7 @@ struct vsr {
      * same is true of mark_ms. */
     uint64_t current_ms, mark_op, mark_ms;
     uint64_t handover_ms, handover_wait_ms;
+    uint8_t common_turns[DUN_VOTERS_MAX]; /* see roster_common_turns() */
     /* Few slots are in use, so with these at the end, all that is in use lies close together. */
     struct vsr_peer peers[REPLICA_SLOTS];
 };

@@ -21,6 +21,7 @@ void vsr_members_set(struct vsr *v, const struct roster *roster)
     roster_order(roster, v->group, order);
     for (uint32_t k = 0; k < roster->count; k++)
         v->order[k] = v->slots[order[k]];
+    roster_common_turns(roster, v->group, v->common_turns);
     vsr_members_match(v);
 }
 
@@ -116,10 +117,12 @@ bool vsr_sealing(const struct vsr *v)
 static uint32_t first_view(const struct vsr *v, const struct roster *to)
 {
     const struct replicas *replicas = &v->shared->replicas;
-    uint8_t order[DUN_VOTERS_MAX];
+    uint8_t order[DUN_VOTERS_MAX], common_turns[DUN_VOTERS_MAX];
     uint32_t first = UINT32_MAX, ready = 0;
     roster_order(to, v->group, order);
-    for (uint32_t k = 0; k < to->count; k++) {
+    roster_common_turns(to, v->group, common_turns);
+    for (uint32_t rank = 0; rank < to->count; rank++) {
+        uint32_t k = v->shared->together ? common_turns[rank] : rank;
         uint32_t slot = replicas_find(replicas, to->names[order[k]]);
         if (!roster_is_member(to, replicas->names[slot], replicas->ids[slot]) ||
             !vsr_peer_keeps_up(v, slot))

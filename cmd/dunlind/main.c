@@ -170,6 +170,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
                                .trusted = c->nets,
                                .trusted_count = c->trusted.count,
                                .namespaces_hash = config_namespaces_hash(c),
+                               .wants_together = c->primaries != 0,
                                .group_count = DUN_GROUPS_DEFAULT,
                                .store_memory = c->max_memory,
                                .state_memory = c->state_memory,

@@ -18,6 +18,7 @@ if(NOT DUN_SANITIZE)
   # or out of order has none.
   dun_test(chaos/three chaos 600 ALONE COMMAND ${chaos} --peers 3 --minutes 0.4 --slack 2000 --except-open)
   dun_test(chaos/memory chaos 600 ALONE COMMAND ${chaos} --store memory --minutes 0.1 --slack 2000 --except-open)
+  dun_test(chaos/together chaos 600 ALONE LONG COMMAND ${chaos} --together --minutes 0.8 --slack 2000 --except-open)
   dun_test(chaos/five chaos 600 ALONE LONG COMMAND ${chaos} --peers 5 --minutes 0.8 --slack 2000 --except-open)
 endif()
 dun_test(chaos/config chaos 60 COMMAND ${NODE} --test ${CMAKE_CURRENT_SOURCE_DIR}/test_config.mjs)

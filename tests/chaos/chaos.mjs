@@ -563,6 +563,7 @@ function options() {
       json: { type: 'boolean', default: false },
       kafka: { type: 'boolean', default: false },
       uneven: { type: 'boolean', default: false },
+      together: { type: 'boolean', default: false },
       'list-faults': { type: 'boolean', default: false },
     },
   });

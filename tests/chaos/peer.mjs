@@ -73,6 +73,7 @@ export class Peer {
     const room = ['--set', 'store.max_memory=1GiB', '--set', 'namespaces..history_size=200000'];
     const program = [dunlind, '--config', this.file, ...(this.run.hasMqtt ? MQTT : []), ...(this.run.options.uneven ? room : [])];
     if (this.host !== this.address) program.push('--set', `admin.listen=${this.host}:7948`);
+    if (this.run.options.together) program.push('--set', 'cluster.primaries=together');
     const preloads = this.dir === undefined ? [] : [FALSE_DISK];
     if (this.dir !== undefined) program.push('--set', `store.dir=${this.dir}`, '--set', `store.sync=${this.run.options.store}`);
     const timed =

@@ -18,10 +18,10 @@ const COLUMNS = [
   ['time until all peers were ready again, ms (median/max)', (r) => medianAndMax(r.ready_ms)],
 ];
 
-function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven, edges, links, store, 'except-open': exceptOpen }) {
+function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven, together, edges, links, store, 'except-open': exceptOpen }) {
   const kinds = (only ?? []).map((kind) => ` --only ${kind}`).join('') + (exceptOpen ? ' --except-open' : '');
   const slack = slackMs > 0 ? ` --slack ${slackMs}` : '';
-  return `scripts/chaos --peers ${peers} ${links ? `--links ${links}` : `--edges ${edges}`} --store ${store} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${kinds}`;
+  return `scripts/chaos --peers ${peers} ${links ? `--links ${links}` : `--edges ${edges}`} --store ${store} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${together ? ' --together' : ''}${kinds}`;
 }
 
 /** The faults that did not run, and those that this kernel could only imitate. */

@@ -262,6 +262,7 @@ dun_e2e_test(drain_mixed 900 LONG LOCK previous)
 dun_e2e_test(can_stop 300 FULL asan tsan)
 dun_e2e_test(verdict 900 MEASURES LOCK previous) # its full form runs release 0.3.0, and has to overload an edge
 dun_e2e_test(rolling_script 600 LOAD 2)
+dun_e2e_test(primaries 900 LOAD 2 LOCK previous)
 dun_e2e_test(mixed 1800 LOAD 4 LOCK previous) # builds the previous release and 0.3.0
 dun_e2e_test(upgrade_chain 1200 LOAD 4 LONG LOCK previous) # and all before it
 

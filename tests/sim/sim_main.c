@@ -45,7 +45,7 @@ struct settings {
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..10] [--jobs N]\n"
+    "                  [--profile default|loss|any] [--swarm 1..11] [--jobs N]\n"
     "                  [--members fixed|changes|candidates|any] [--edges 1..100|some|none|any]\n"
     "                  [--directories some|none|any] [--trees some|none|any] [--watermarks]\n"
     "                  [--open FILE] [--json FILE] [--verbose] [--events] [--replay]\n"

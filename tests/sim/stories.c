@@ -30,6 +30,8 @@ static const struct sim_schedule stories[] = {
     {"overtaken", sim_overtaken},
     {"abandoned", sim_abandoned},
     {"dismissed_voter", sim_dismissed_voter},
+    {"primaries_switch", sim_primaries_switch_live},
+    {"one_successor", sim_one_successor},
     {"one_slow_disk", sim_one_slow_disk},
     {"all_disks_slow", sim_all_disks_slow},
     {"slow_disk_and_dead_voter", sim_slow_disk_and_dead_voter},

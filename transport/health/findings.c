@@ -139,6 +139,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_RESTART_NEEDED] =
         {"restart_needed", LEVEL_NOTICE, "reload", NULL,
          "restart the peers one at a time; restart_needed in the log names the keys"},
+    [FINDING_PRIMARIES_DIFFER] = {"primaries_differ", LEVEL_NOTICE, "primaries", NULL,
+                                  "give all voters the same cluster.primaries, and reload; that "
+                                  "key needs release 0.5.0"},
     [FINDING_OWED_EXPIRED] = {"owed_expired", LEVEL_NOTICE, "backlog", NULL,
                               "see `dunlin sessions usage`; remove abandoned sessions, or raise "
                               "history_ttl and remove history_size in MQTT's namespace"},

@@ -149,6 +149,10 @@
   meaning: A peer was [drained](../run/operations.md#drain-a-peer), and takes no clients.
 - code: restart_needed
   meaning: A peer's configuration has [changes that need a restart](../run/configuration.md#changing-a-running-peer).
+- code: primaries_differ
+  meaning: >-
+    Only some voters have [`cluster.primaries: together`](../run/operations.md#one-voter-for-all-groups), so the primaries
+    stay spread.
 - code: owed_expired
   meaning: >-
     Like `owed_lost`, but the messages had passed `history_ttl`, or a `history_size` that you have set. That may be

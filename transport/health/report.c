@@ -14,7 +14,7 @@ static const struct field_row report_rows[] = {
     ROW(clients), ROW(clients_moved), ROW(stop_reserved_s), ROW(voters_wanted), ROW(skew_ms),
     ROW(cpu_waiting_percent), ROW(state_percent), ROW(tree_channels), ROW(history_kept_s),
     ROW(certificate_left_s), ROW(two_clusters), ROW(skew_peer), ROW(cpu_short), ROW(tree),
-    OBJECT(missing), OBJECT(change),
+    ROW(wants_together), OBJECT(missing), OBJECT(change),
     OBJECT(edge), ROW(edge.voter), ROW(edge.behind_ms), ROW(edge.channels_lagging),
         ROW(edge.channel_bytes), ROW(edge.channel_bytes_max),
     OBJECT(figures), ROW(figures.store_max), ROW(figures.spare),

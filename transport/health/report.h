@@ -10,7 +10,7 @@
 struct peer_report {
     struct dun_slice json, role, code, reason;
     struct optional_bool ready, state_refuses;
-    bool drained, spare_candidate, edge_required, credentials_differ;
+    bool drained, spare_candidate, edge_required, credentials_differ, wants_together;
     bool file_differs, file_lacks_voters, reload_refused, renewal_failed, restart_needed;
     uint64_t clients, clients_moved, stop_reserved_s;
     int64_t voters_wanted, skew_ms, cpu_waiting_percent, state_percent, tree_channels;

@@ -64,6 +64,21 @@ static void judge_storage(const struct facts *f, struct findings *all)
     dun_buf_deinit(&list);
 }
 
+static void judge_primaries(const struct facts *f, struct findings *all)
+{
+    const struct peer_facts *together = NULL, *spread = NULL;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        if (p->report.wants_together)
+            together = p;
+        else if (p->report.json.len != 0)
+            spread = p;
+    }
+    if (together != NULL && spread != NULL)
+        facts_note(all, FINDING_PRIMARIES_DIFFER, NULL,
+                   "%.*s has cluster.primaries: together, but %.*s has not, so they stay spread",
+                   TEXT(together->name), TEXT(spread->name));
+}
+
 static bool has_enough_zones(const struct facts *f)
 {
     struct dun_slice zones[ZONES_ENOUGH];
@@ -185,6 +200,7 @@ void judge_settings(const struct facts *f, struct health *v)
     judge_secrets(f, &v->findings);
     judge_topic_ids(f, &v->findings);
     judge_storage(f, &v->findings);
+    judge_primaries(f, &v->findings);
     judge_zones(f, &v->findings);
     judge_lists(f, &v->findings);
     judge_lists_of_others(f, &v->findings);

@@ -306,6 +306,14 @@ static void on_namespaces(struct core *c, struct loop_namespaces *list)
     DUN_ASSERT(e == DUN_OK); /* they were checked, and include those in use */
 }
 
+static void on_primaries(struct core *c, bool wants_together)
+{
+    c->nc.wants_together = wants_together;
+    struct node_event ev = {.type = NODE_EV_PRIMARIES, .wants_together = wants_together};
+    dun_err e = loop_step(c->node, &ev);
+    DUN_ASSERT(e == DUN_OK);
+}
+
 static void begin_drain(struct core *c)
 {
     struct node_event ev = {.type = NODE_EV_DRAIN};
@@ -348,6 +356,7 @@ static void dispatch(struct core *c, struct inbox_item *item)
     case CORE_LOST: on_lost(c, p); return;
     case CORE_SEEDS: on_seeds(c, item); return;
     case CORE_NAMESPACES: on_namespaces(c, item->ptr); return;
+    case CORE_PRIMARIES: on_primaries(c, item->arg != 0); return;
     case CORE_EDGE: core_edge_take(c->l, c->node, item->ptr); return;
     case CORE_COMPLETED: feed_relay_completed(c->node, &page->page); return;
     case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
@@ -655,6 +664,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.log = c->l->config.log;
     c->nc.group_count = c->l->config.group_count;
     c->nc.namespaces_hash = c->l->config.namespaces_hash;
+    c->nc.wants_together = c->l->config.wants_together;
     c->credentials = c->l->config.credentials;
     c->nc.credentials = &c->credentials;
     c->nc.boot = boot;

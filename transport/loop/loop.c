@@ -315,6 +315,8 @@ void loop_reload(struct loop *l, const struct loop_config *c)
     list_namespaces(c, kept);
     struct inbox_item item = {.type = CORE_NAMESPACES, .ptr = kept, .bytes = sizeof *kept};
     mail_force_core(&l->mail, item);
+    mail_force_core(&l->mail,
+                    (struct inbox_item){.type = CORE_PRIMARIES, .arg = c->wants_together});
     for (uint32_t i = 0; i < l->config.workers + (l->admin != NULL); i++)
         mail_force_worker(&l->mail, i,
                           (struct inbox_item){.type = WORKER_SETTINGS, .ptr = settings_ref(s)});

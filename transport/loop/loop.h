@@ -45,6 +45,7 @@ struct loop_config {
     uint64_t drain_ms;              /* client.drain_time; see loop_drain_begin() */
     uint64_t namespaces_hash;       /* of all options of session.namespaces; 0: not known */
     struct credentials credentials; /* fingerprints of the secrets in session */
+    bool wants_together;            /* see node_config */
     uint32_t group_count;
     uint64_t store_memory, state_memory; /* see store_config */
     const char *store_dir; /* must outlive the loop; NULL: history is in memory only */
@@ -127,8 +128,8 @@ bool loop_seeds_wanted(const struct loop *l); /* the peer is not ready, or a vot
  * It is ready only once clients can connect. The counters of the workers are not filled in. */
 uint64_t loop_status(struct loop *l, struct hub_status *out);
 /* Any thread, between loop_start() and loop_stop(). Applies what may change in a running peer: of
- * @c the secrets, origins, new_channels and namespaces in session, namespaces_hash, drain_ms, max_per_address
- * and connects_per_address. The namespaces must begin with those in use, in the same order, and
+ * @c the secrets, origins, new_channels and namespaces in session, namespaces_hash, drain_ms, max_per_address,
+ * connects_per_address and wants_together. The namespaces must begin with those in use, in the same order, and
  * those of feeds must keep their history. All is copied. */
 void loop_reload(struct loop *l, const struct loop_config *c);
 /* Any thread. The peer's report says so until the next call. */

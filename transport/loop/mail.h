@@ -27,6 +27,7 @@ enum core_item {
     CORE_LOST,       /* a link has broken; ptr: struct loop_packet, with the address in from_name */
     CORE_SEEDS,      /* ptr: struct loop_seeds */
     CORE_NAMESPACES, /* ptr: struct loop_namespaces */
+    CORE_PRIMARIES,  /* arg: loop_config.wants_together */
     CORE_EDGE,       /* ptr: struct loop_edge */
     CORE_COMPLETED,  /* a page fetched from a feed for an edge; ptr: struct loop_page */
     /* New messages of a feed, for edges (feed_relay.h). ptr: struct loop_batch, one reference; NULL

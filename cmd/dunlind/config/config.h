@@ -33,7 +33,7 @@ enum {
     CONFIG_ROUTE_FIELDS_MAX = 5,
     CONFIG_SECRET_MIN = 16,       /* bytes; shorter ones can be guessed */
     CONFIG_SECRET_MAX = 64 << 10, /* bytes of a secret's file, or of a key in PEM */
-    CONFIG_SETTINGS_MAX = 128,    /* keys, and options of a namespace */
+    CONFIG_SETTINGS_MAX = 144,    /* keys, and options of a namespace */
     CONFIG_FAULTS_MAX = 50        /* lines; a file of another program would cause thousands */
 };
 
@@ -189,6 +189,7 @@ struct config {
     uint64_t max_message_size;
     uint64_t loss_timeout_ms, max_inflight, max_memory, workers; /* workers 0 = auto */
     char *store_dir;     /* NULL: history is in memory only */
+    uint32_t primaries;  /* 0: spread */
     uint32_t store_sync; /* 0: always */
     struct hub_namespace namespaces[DUN_NAMESPACES_MAX];
     struct config_tree {

@@ -25,6 +25,7 @@ static const struct key keys[] = {
      NULL},
     {"cluster.own_credentials", BOOL, AT(own_credentials), 0, 0, NULL, KEY_LIVE, NULL},
     {"cluster.loss_timeout", DURATION, AT(loss_timeout_ms), 0, UINT32_MAX, NULL, 0, NULL},
+    {"cluster.primaries", WORD, AT(primaries), 0, 0, "spread, together", KEY_LIVE, NULL},
     {"client.listen", LIST, AT(client_listen), 1, CONFIG_LISTEN_MAX, NULL, KEY_ONE, ":8000"},
     {"client.proxy_protocol", ADDRESS, AT(client_proxied), 0, 0, NULL, 0, NULL},
     {"client.advertise", ADDRESS, AT(client_advertise), 0, 0, NULL, 0, NULL},

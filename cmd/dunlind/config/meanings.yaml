@@ -50,6 +50,10 @@
     How long the cluster [waits for an unreachable voter](../run/operations.md#when-the-others-wait-for-a-voter) that
     may hold the only copy of some messages. After that time, the cluster continues without the voter. Acknowledged
     messages that only this voter held are lost, and clients see a new epoch.
+- key: cluster.primaries
+  meaning: >-
+    With `together` at all voters, [one voter leads all groups](../run/operations.md#one-voter-for-all-groups). Publishes
+    then cost less CPU time, but that voter's silent death pauses all channels.
 - key: gossip.listen
   default: '`:7946`'
   meaning: The address for gossip between peers. Without a cluster key, the default is `127.0.0.1:7946`.

@@ -73,9 +73,10 @@ provokes(['no_edges'], async (sees) => {
   await sees('no_edges', n1);
 });
 
-provokes(['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', 'certificate_expiring', 'kafka_failing'], async (sees) => {
+provokes(['storage_differs', 'primaries_differ', 'disk_low', 'zone_majority', 'namespaces_differ', 'certificate_expiring', 'kafka_failing'], async (sees) => {
   const cluster = await new Cluster({ edges: 2 }).plan();
   const [n1, n2, n3, e1, e2] = cluster.all;
+  n1.extra = set('cluster.primaries=together');
   useDirectory(n2, 'background');
   const { blocks, bsize } = statfsSync(n2.dir);
   n2.extra.push(...set(`store.max_memory=${Math.ceil((blocks * bsize) / 2 ** 32) + 1}GiB`));
@@ -83,7 +84,7 @@ provokes(['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', '
   e2.extra = withCertificate(makeCertificate(scratchDir(), 'soon', { days: 30, ageDays: 28 }));
   for (const [i, peer] of cluster.all.entries()) peer.extra.push(...set(`zone=${'aabcc'[i]}`));
   await cluster.start();
-  for (const code of ['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', 'kafka_failing']) await sees(code, n1, e1);
+  for (const code of ['storage_differs', 'primaries_differ', 'disk_low', 'zone_majority', 'namespaces_differ', 'kafka_failing']) await sees(code, n1, e1);
   assert.equal((await sees('certificate_expiring', e1, n1)).peer, 'e2');
 });
 

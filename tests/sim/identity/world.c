@@ -127,6 +127,7 @@ static void begin_life(struct host *h, bool discard)
         .replace_after_ms = h->file.replace_after_ms != 0 ? h->file.replace_after_ms : 2000,
         .cluster_name = h->file.cluster_name,
         .existing = h->file.existing,
+        .wants_together = h->file.together,
         .id = {dun_prng_next(&w->prng), 1},
         .gossip_addr = h->gossip,
         .replication_addr = h->replication,
@@ -469,7 +470,9 @@ void world_reload(struct world *w, uint32_t host)
     struct node_event ev = {
         .type = NODE_EV_NAMESPACES,
         .namespaces = {file->namespaces, file->namespace_count, namespaces_hash(file), NULL}};
-    EXPECT(w, world_event(w, host, ev));
+    EXPECT(w, file->namespaces == NULL || world_event(w, host, ev));
+    ev = (struct node_event){.type = NODE_EV_PRIMARIES, .wants_together = file->together};
+    EXPECT(w, step(&w->hosts[host], &ev) == DUN_OK);
 }
 
 bool world_submit(struct world *w, uint32_t host, struct node_event ev)

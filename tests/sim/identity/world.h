@@ -17,7 +17,7 @@ struct host_file {
     const char *join;   /* the indexes of hosts, a digit each */
     uint32_t voters_wanted;
     const char *cluster_name;
-    bool existing, directory;
+    bool existing, directory, together;
     const char *zone;
     uint64_t replace_after_ms;                /* 0: two seconds */
     const struct store_namespace *namespaces; /* NULL: one that keeps all for WORLD_TTL_MS */
@@ -111,7 +111,7 @@ struct change_verdict world_ask(struct world *w, uint32_t host, struct change c)
 struct change_verdict world_force(struct world *w, uint32_t host, const char *voters);
 struct change_verdict world_forget(struct world *w, uint32_t host, const char *name);
 
-void world_reload(struct world *w, uint32_t host); /* the namespaces of its file */
+void world_reload(struct world *w, uint32_t host); /* the namespaces and `together` of its file */
 /* Steps @host with @ev, and flushes. false: the node has refused it. */
 bool world_event(struct world *w, uint32_t host, struct node_event ev);
 /* Submits @ev. true: it was acknowledged, with w->reply. */

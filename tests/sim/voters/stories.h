@@ -33,6 +33,10 @@ bool sim_second_disk_stalls(bool trace);
 bool sim_old_tool_undoes(bool trace);
 bool sim_old_tool_ignores_cancel(bool trace);
 
+/* primaries.c */
+bool sim_primaries_switch_live(bool trace);
+bool sim_one_successor(bool trace);
+
 /* retention.c */
 bool sim_unequal_voters(bool trace);
 bool sim_keys_beside_small_voter(bool trace);

@@ -227,6 +227,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_u64_always(&o, "clients", st->counters[COUNTER_CLIENTS]);
     json_obj_u64_always(&o, "subscriptions", st->counters[COUNTER_SUBSCRIPTIONS]);
     json_obj_u64_always(&o, "groups_primary", n->groups_primary);
+    json_obj_bool(&o, "wants_together", n->voter && n->wants_together);
     json_obj_text(&o, "client", dun_slice_str(st->addrs.client));
     json_obj_text(&o, "gossip", dun_slice_str(st->addrs.gossip));
     json_obj_text(&o, "replication", dun_slice_str(st->addrs.replication));

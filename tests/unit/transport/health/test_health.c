@@ -165,6 +165,7 @@ static void settings_that_do_not_fit_together(void **state)
 {
     (void)state;
     static const struct example t[] = {
+        {"primaries_differ", .n3 = ",'wants_together':true"},
         {"storage_differs", .n3 = DISK("'free_bytes':300")},
         {"storage_differs", .all = ",'disk':{'sync':'always'}",
          .n3 = ",'disk':{'sync':'background'}"},
