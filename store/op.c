@@ -328,3 +328,12 @@ __attribute__((flatten)) dun_err store_op_decode(struct dun_slice bytes, struct 
     if (!mp_at_end(&r) || elements != want) return DUN_E_MALFORMED;
     return e;
 }
+
+uint64_t store_op_origin_boot(struct dun_slice bytes)
+{
+    struct mp_reader r = mp_reader(bytes);
+    (void)mp_read_array(&r, OP_ELEMENTS_MAX);
+    (void)mp_read_uint(&r);
+    (void)mp_read_uint(&r);
+    return mp_read_uint(&r);
+}

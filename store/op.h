@@ -143,5 +143,7 @@ struct store_op {
 void store_op_encode(const struct store_op *op, struct dun_buf *out);
 /* Errors: DUN_E_MALFORMED, DUN_E_TOO_BIG; *out is then unspecified. */
 dun_err store_op_decode(struct dun_slice bytes, struct store_op *out) DUN_MUST_USE;
+/* Returns that field of a valid operation, without decoding the rest. */
+uint64_t store_op_origin_boot(struct dun_slice bytes);
 
 #endif

@@ -1,18 +1,18 @@
 /* cluster/vsr/gather.c: see the header. */
 #include "cluster/vsr/gather.h"
 
-void gather_appended(struct gather *g, uint32_t primary)
+void gather_appended(struct gather *g, uint32_t source)
 {
-    g->ops[primary]++;
+    g->ops[source]++;
     g->has_ops = true;
-    g->missing &= ~replica_bit(primary);
+    g->missing &= ~(UINT64_C(1) << source);
 }
 
 void gather_taken(struct gather *g)
 {
     uint64_t busy = 0;
-    for (uint32_t slot = 0; slot < REPLICA_NONE; slot++)
-        if (g->ops[slot] >= GATHER_BUSY_OPS) busy |= replica_bit(slot);
+    for (uint32_t source = 0; source < GATHER_SOURCES; source++)
+        if (g->ops[source] >= GATHER_BUSY_OPS) busy |= UINT64_C(1) << source;
     *g = (struct gather){.busy = busy, .missing = busy == 0 ? 0 : busy | g->busy};
 }
 

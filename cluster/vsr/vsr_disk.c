@@ -124,6 +124,14 @@ static void note_state(struct vsr *v)
                                   keeps_loss(v), keeps_chosen(v), v->restore};
 }
 
+/* One primary for all groups passes on the packets of the origins one by one. An origin's id is random, so
+ * few share a number. */
+static uint32_t source_of(const struct vsr *v, const struct dun_blob *op)
+{
+    if (!v->shared->together) return vsr_primary(v);
+    return (uint32_t)(store_op_origin_boot(dun_blob_slice(op)) % GATHER_SOURCES);
+}
+
 void vsr_disk_note(struct vsr *v)
 {
     struct journal *j = v->shared->journal;
@@ -131,7 +139,7 @@ void vsr_disk_note(struct vsr *v)
     for (uint64_t op = journal_head(j, v->group) + 1; op <= v->log.head; op++) {
         const struct vsr_entry *e = vsr_log_at(&v->log, op);
         journal_append(j, v->group, (struct journal_entry){e->time_ms, e->op});
-        gather_appended(&v->shared->gather, vsr_primary(v));
+        gather_appended(&v->shared->gather, source_of(v, e->op));
     }
     journal_commit(j, v->group, v->commit, vsr_clock(v));
     journal_set_downtime(j, v->group, v->down_ms);

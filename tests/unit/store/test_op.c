@@ -24,6 +24,7 @@ static void a_publish_survives_the_round_trip(void **state)
     assert_int_equal(out.type, STORE_OP_PUBLISH);
     assert_int_equal(out.origin, 2);
     assert_true(out.origin_boot == UINT64_MAX);
+    assert_true(store_op_origin_boot(dun_blob_slice(b)) == UINT64_MAX);
     assert_int_equal(out.request, 77);
     assert_true(dun_slice_eq(out.publish.channel, in.publish.channel));
     assert_true(dun_slice_eq(out.publish.key, in.publish.key));
