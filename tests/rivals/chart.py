@@ -14,7 +14,10 @@ ADVANTAGE_MAX = 5.0  # a longer bar is cut off, since it would make all others u
 def heading(result: Result) -> str:
     c = result.comparison
     inverse = ", inverted" if c.lower_is_better else ""
-    mode = "history in memory" if c.mode == MEMORY else f"store.sync: {c.mode.strip('`')}"
+    storage, _, primaries = c.mode.replace("`", "").partition(", ")
+    mode = "history in memory" if storage == MEMORY else f"store.sync: {storage}"
+    if primaries:
+        mode += f", primaries {primaries}"
     return f"{c.title}{inverse} ({mode})"
 
 

@@ -6,6 +6,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ var (
 )
 
 type MillionBackend struct {
+	tls        *tls.Config // nil: no TLS
 	addrs      []string
 	step       int
 	messages   int
@@ -43,7 +45,7 @@ type MillionBackend struct {
 func (b *MillionBackend) start(ctx context.Context) {
 	for range millionCalls {
 		go func() {
-			client := &http.Client{Timeout: millionCallTimeout, Transport: &http.Transport{}}
+			client := &http.Client{Timeout: millionCallTimeout, Transport: &http.Transport{TLSClientConfig: b.tls}}
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
 				first := int(b.begun.Add(millionBatch)) - millionBatch
@@ -91,7 +93,7 @@ func (b *MillionBackend) publishBatch(ctx context.Context, client *http.Client, 
 // callBatch returns the commands that were not acknowledged, and the error of one of them.
 func callBatch(ctx context.Context, client *http.Client, addr string, commands [][]byte) ([][]byte, error) {
 	body := fmt.Appendf(nil, `{"commands":[%s],"parallel":true,"pipeline":true}`, bytes.Join(commands, []byte(",")))
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/api/batch", bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, origin(addr, client.Transport.(*http.Transport).TLSClientConfig)+"/api/batch", bytes.NewReader(body))
 	must(err)
 	request.Header.Set("X-API-Key", apiKey)
 	response, err := client.Do(request)

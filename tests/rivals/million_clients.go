@@ -18,6 +18,7 @@ import (
 
 const (
 	clientsCommand = "million-clients"
+	certVariable   = "DUN_RIVALS_CERT"
 	commonChannel  = "all"
 	userPrefix     = "user."
 	connectingMax  = 32 // in one process
@@ -71,7 +72,7 @@ func startClientProcess(work string, addrs []string, firstUser, count int) *Clie
 	p := &ClientProcess{count: count, cmd: exec.Command("nice", "-n", "12", self, clientsCommand,
 		fmt.Sprintf("%s %s %d %d", work, strings.Join(addrs, ","), firstUser, count))}
 	p.counts.Store(&ClientCounts{})
-	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=30")
+	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=30", certVariable+"="+certificate().certPEM)
 	p.cmd.Stderr = os.Stderr
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	output, err := p.cmd.StdoutPipe()
@@ -213,6 +214,9 @@ func runClientProcess(arguments string) {
 		m.becomeDevices(addrs)
 	default:
 		system.proto, connecting = Centrifuge, connectingMax
+	}
+	if work == millionWithTLS {
+		system.tls = trusting([]byte(os.Getenv(certVariable)))
 	}
 	for opened := 0; ; e.poll(-1) {
 		for ; opened < min(count, m.counts.settled(0)+connecting); opened++ {

@@ -155,7 +155,7 @@ func (m *millionRun) runStep(number int, step Step, isLast bool) bool {
 	if step.begin != nil {
 		step.begin(r)
 	}
-	backend := &MillionBackend{addrs: m.apiAddrs, step: number, messages: step.messages}
+	backend := &MillionBackend{addrs: m.apiAddrs, tls: m.system.tls, step: number, messages: step.messages}
 	ctx, stopBackend := context.WithCancel(context.Background())
 	backend.start(ctx)
 	err := m.awaitStep(r, step, backend)

@@ -50,8 +50,8 @@ def provenance(setup: dict[str, str], runs: int) -> str:
         "and Bun {bun}, on {cores} cores ({processor}) and {file_system}. "
     ).format(**setup, others=f", Mosquitto {setup['mosquitto']}" if "mosquitto" in setup else "")
     text += "There was only one run. " if runs == 1 else f"Each row shows the median ratio of {runs} runs. "
-    text += ("The storage mode is the value of Dunlin's `store.sync` setting, or \"memory\" if Dunlin had no data "
-             "directory. Dunlin's packages set `store.sync: always`.")
+    text += ("Dunlin's settings are its `store.sync`, or \"memory\" if it had no data directory. Its packages set "
+             "`always`. Its primaries were spread, as by default, unless the row says `together`.")
     if setup["quick_look"]:
         text += f" **This was only a quick look,** with `{setup['quick_look']}`."
     return text

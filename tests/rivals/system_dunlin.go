@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -25,7 +26,11 @@ type Dunlin struct {
 	fleet   bool   // it has the users of W17, and the default limits
 	kafka   string // the address of a broker, which takes the publishes of WebSocket, or else serves the routes
 	routes  Routes
+
+	together bool // one voter leads all groups
 }
+
+const togetherMark = "+together"
 
 func (d Dunlin) name() string {
 	name := fmt.Sprintf("dunlin%d", d.voters)
@@ -34,6 +39,9 @@ func (d Dunlin) name() string {
 	}
 	if d.key {
 		name += "+key"
+	}
+	if d.together {
+		name += togetherMark
 	}
 	return strings.TrimSpace(name + " " + d.sync)
 }
@@ -125,6 +133,9 @@ func (d Dunlin) system() *System {
 		if isVoter && d.sync != "" {
 			args = append(args, "--set", "store.dir="+s.dir("dunlin-"+name), "--set", "store.sync="+d.sync)
 		}
+		if isVoter && d.together {
+			args = append(args, "--set", "cluster.primaries=together")
+		}
 		ready := s.servesHTTP(addr, "/readyz")
 		if d.mqtt {
 			addr = loopback(portMQTT + i)
@@ -136,5 +147,19 @@ func (d Dunlin) system() *System {
 		args = append(args, strings.Fields(os.Getenv("DUN_RIVALS_ARGS"))...)
 		s.add("dunlin-"+name, ready, args...)
 	}
+	if d.together {
+		s.settled = func() bool { return s.soleLeader() >= 0 }
+	}
 	return s
+}
+
+// soleLeader returns the index of the voter that leads all groups, or -1.
+func (s *System) soleLeader() int {
+	return slices.IndexFunc(s.voterAddrs, func(addr string) bool {
+		var report struct {
+			Groups int
+			Leads  int `json:"groups_primary"`
+		}
+		return json.Unmarshal(s.get(addr, "/readyz"), &report) == nil && report.Leads == report.Groups
+	})
 }

@@ -73,7 +73,7 @@ def target_cell(result: Result) -> str:
 
 def comparison_table(results: list[Result], targets: bool = True, in_manual: Container[Comparison] = ()) -> str:
     """The rows of `in_manual` show only their target, so that each figure has one place."""
-    head = ["workload", "Dunlin's storage mode", "load", "Dunlin's result", "rival's result",
+    head = ["workload", "Dunlin's settings", "load", "Dunlin's result", "rival's result",
             "rival, in its best setup", "Dunlin ÷ rival"]
     targets = targets and all(result.comparison.target is not None for result in results)
     if targets:

@@ -1,8 +1,10 @@
 """The rows of the tables in the manual and in README.md. Those with a target come first, and are in the chart."""
 
+from dataclasses import replace
+
 from comparison import Comparison
 
-MEMORY, BACKGROUND, ALWAYS = "memory", "`background`", "`always`"
+MEMORY, BACKGROUND, ALWAYS, TOGETHER = "memory", "`background`", "`always`", "`together`"
 BUN, CENTRIFUGO, WITH_REDIS = ("bun",), ("centrifugo",), ("centrifugo2+redis",)
 NATS, NATS_CLUSTER, MOSQUITTO = ("nats1",), ("nats3",), ("mosquitto",)
 Goals = dict[int, float | None]  # the target for each load
@@ -17,6 +19,26 @@ def publishes(title: str, metric: str, sync: str, goals: Goals, unit: str = "") 
                    lower_is_better=bool(unit), unit=unit)
         for n, target in goals.items()
     ]
+
+
+def together(c: Comparison, target: float | None) -> Comparison:
+    """The same comparison, with one voter as the primary of all groups."""
+    name, space, rest = c.ours.partition(" ")
+    return replace(c, ours=f"{name}+together{space}{rest}", mode=f"{c.mode}, {TOGETHER}", target=target)
+
+
+def per_cpu(sync: str, inflight: int) -> Comparison:
+    return publishes(PER_CPU, "acked_cpu_s", sync, {inflight: None})[0]
+
+
+def in_tree(sync: str, inflight: int) -> Comparison:
+    rival = "jetstream3 always" if sync else "jetstream3 1 stream"
+    return replace(per_cpu(sync, inflight), work="W2t", title=f"{PER_CPU}, into a tree", rivals=(rival,))
+
+
+def with_three_leaders(sync: str, inflight: int) -> Comparison:
+    rival = "jetstream3 always, 3 streams" if sync else "jetstream3 3 streams"
+    return replace(per_cpu(sync, inflight), title=f"{PER_CPU}, against three leaders", rivals=(rival,))
 
 
 def fanout(work: str, title: str, rivals: tuple[str, ...], goals: Goals) -> list[Comparison]:
@@ -105,6 +127,14 @@ TARGETS = [
     *publishes("Median latency of a replicated publish", "p50_us", "always", {1: 0.6}, unit="µs"),
     *publishes(PER_CPU, "acked_cpu_s", "background", {64: 2.5, 256: 2.5}),
     *publishes(PER_CPU, "acked_cpu_s", "", {1: 3, 64: 3, 256: 3}),
+    together(per_cpu("always", 64), 1.6),
+    together(per_cpu("always", 256), 2.3),
+    together(per_cpu("", 64), 2.8),
+    together(per_cpu("", 256), 3.5),
+    together(to_users(ALWAYS, "dunlin3+2edges+key always", None)[0], 1.2),
+    Comparison("W5", "Median pause of publishing after the leading voter is killed", f"{MEMORY}, {TOGETHER}",
+               "three voters", "gap_p50_ms", "dunlin3+together", ("dunlin3",), target=2, lower_is_better=True,
+               rival_where={"system": "dunlin3"}, unit="ms"),
     Comparison("W2g", "Publishes per CPU-second, 10,000 channels against 100", MEMORY, "256 in flight", "acked_cpu_s",
                "dunlin3", ("dunlin3",), {"channels": 10000, "inflight": "256"}, 0.7,
                rival_where={"channels": 100, "inflight": "256"}),
@@ -147,6 +177,8 @@ OTHERS_ONLY_PRINTED = [
 
 OTHERS = [
     *publishes(PER_CPU, "acked_cpu_s", "always", dict.fromkeys((1, 64, 256))),
+    *(compared(sync, inflight) for compared in (with_three_leaders, in_tree) for sync in ("always", "")
+      for inflight in (64, 256)),
     *to_users(ALWAYS, "dunlin3+2edges+key always", None),
     *fanout("W1", FANOUT, CENTRIFUGO, dict.fromkeys((1, 16, 64))),
     *fanout("W1t", FANOUT_TLS, CENTRIFUGO, dict.fromkeys((1, 16, 64))),
@@ -175,9 +207,11 @@ def row(work: str, metric: str, mode: str, load: str, rivals: tuple[str, ...] | 
 IN_MANUAL = [
     row("W2d", "acked_s", ALWAYS, "64 in flight"),
     row("W2d", "p50_us", ALWAYS, "1 in flight"),
-    row("W2d", "acked_cpu_s", ALWAYS, "64 in flight"),
+    row("W2d", "acked_cpu_s", ALWAYS, "64 in flight", ("jetstream3 always",)),
+    row("W2d", "acked_cpu_s", f"{ALWAYS}, {TOGETHER}", "64 in flight"),
     row("W2d", "acked_cpu_s", BACKGROUND, "64 in flight"),
-    row("W2", "acked_cpu_s", MEMORY, "64 in flight"),
+    row("W2", "acked_cpu_s", MEMORY, "64 in flight", ("jetstream3 ",)),
+    row("W2", "acked_cpu_s", f"{MEMORY}, {TOGETHER}", "64 in flight"),
     row("W7", "deliv_cpu_s", ALWAYS, "not batched"),
     row("W7", "deliv_cpu_s", MEMORY, "not batched"),
     row("W1", "deliv_cpu_s", MEMORY, "16 in flight", CENTRIFUGO),

@@ -36,15 +36,19 @@ var certificate = sync.OnceValue(func() Certificate {
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	must(err)
 	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(certPEM)
 	return Certificate{
 		certPEM: string(certPEM),
 		keyPEM:  string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})),
-		client: &tls.Config{RootCAs: roots, ServerName: "localhost", MinVersion: tls.VersionTLS13,
-			CurvePreferences: []tls.CurveID{tls.X25519}, SessionTicketsDisabled: true},
+		client:  trusting(certPEM),
 	}
 })
+
+func trusting(certPEM []byte) *tls.Config {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certPEM)
+	return &tls.Config{RootCAs: roots, ServerName: "localhost", MinVersion: tls.VersionTLS13,
+		CurvePreferences: []tls.CurveID{tls.X25519}, SessionTicketsDisabled: true}
+}
 
 // useTLS makes the system's clients speak TLS, and returns the files for its servers.
 func (s *System) useTLS() (cert, key string) {

@@ -22,6 +22,7 @@ import (
 )
 
 const (
+	millionWithTLS   = "W11t"
 	firstMillionUser = 1 // a message without a user reads as 0
 	// The default interval of pings would fill two cores by itself.
 	millionPingInterval = "10m"
@@ -58,8 +59,8 @@ func (m *millionRun) killVoter(r *Row) {
 	m.kill(victim)
 }
 
-func runMillion(setup func(edges int) *System, clients int) *millionRun {
-	m := startMillion("W11", clients, setup)
+func runMillion(work string, setup func(edges int) *System, clients int) *millionRun {
+	m := startMillion(work, clients, setup)
 	defer m.stop()
 	var steps []Step
 	for i, s := range millionSteps {
@@ -83,14 +84,14 @@ func runMillion(setup func(edges int) *System, clients int) *millionRun {
 // runLargestThatFits estimates the size from a trial with one edge, and lowers it while memory runs short.
 func runLargestThatFits(setup func(edges int) *System, mib float64) *millionRun {
 	each := clientsPerEdge()
-	m := runMillion(setup, min(each, millionSize()))
+	m := runMillion("W11", setup, min(each, millionSize()))
 	if millionSize() <= each || slices.ContainsFunc(m.rows, (*Row).failed) {
 		return m
 	}
 	fitting := int((mib - memoryReserveMiB) / (m.peakMiB + float64(each)*kernelKiBPerClient/1024))
 	fmt.Fprintf(os.Stderr, "By this trial, %d clients fit into %.0f MiB.\n", fitting*each, mib)
 	for clients := min(fitting*each, millionSize()); clients > each; clients = clients * 9 / 10 / each * each {
-		if larger := runMillion(setup, clients); !larger.outOfMemory {
+		if larger := runMillion("W11", setup, clients); !larger.outOfMemory {
 			return larger
 		}
 	}
@@ -106,12 +107,23 @@ func workMillion() {
 	}
 	mib := availableMiB() // read now, because the kernel takes a while to free a run's sockets
 	if wanted(&System{name: "dunlin3"}) {
-		for _, r := range runMillion(dunlin, millionSize()).rows {
+		for _, r := range runMillion("W11", dunlin, millionSize()).rows {
 			emit(r)
 		}
 	}
 	if wanted(&System{name: "centrifugo"}) {
 		for _, r := range runLargestThatFits(centrifugo, mib).rows {
+			emit(r)
+		}
+	}
+}
+
+func workMillionWithTLS() {
+	dunlin := func(edges int) *System {
+		return Dunlin{voters: 3, edges: edges, key: true, workers: 1, million: true, tls: true, sync: "always"}.system()
+	}
+	if wanted(&System{name: "dunlin3"}) {
+		for _, r := range runMillion(millionWithTLS, dunlin, millionSize()).rows {
 			emit(r)
 		}
 	}

@@ -167,6 +167,7 @@ func measureUsers(s *System, ways ...Calls) {
 func workUsers() {
 	for _, s := range chosen(Dunlin{voters: 3, edges: 2, key: true}.system(),
 		Dunlin{voters: 3, edges: 2, key: true, sync: "always"}.system(),
+		Dunlin{voters: 3, edges: 2, key: true, sync: "always", together: true}.system(),
 		Centrifugo{nodes: 2, redis: redisInMemory}.system()) {
 		measureUsers(s, singleCalls, Calls{batch: 100, connections: 8}, parallelBatches)
 	}
