@@ -36,6 +36,7 @@ enum wire_header_flag {
     WIRE_SLOW_DISK = 1 << 3, /* a majority has much faster disks, so it should lead no group */
     WIRE_HUNG_DISK = 1 << 4, /* its disk hangs, so it can store nothing */
     WIRE_TOGETHER = 1 << 5,  /* it wants one voter to lead all groups */
+    WIRE_DRAINING = 1 << 6,  /* it is stopping, and would hand any group on at once */
     WIRE_DISK_SHIFT = 8,     /* the bits from here on: how long its disk takes for a batch, */
     WIRE_DISK_UNIT_MS = 50   /* in this unit */
 };

@@ -370,6 +370,7 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     if (h->sent_ms >= p->sent_ms) { /* no newer packet has overtaken this one */
         p->sent_ms = h->sent_ms;
         p->wants_together = (h->flags & WIRE_TOGETHER) != 0;
+        replica_put(&shared->others_draining, from, (h->flags & WIRE_DRAINING) != 0);
         read_heard(peers, from, h);
     }
     struct flow *flow = &shared->outbox.flows[from];

@@ -37,7 +37,8 @@ static void write_header(struct peers *peers, uint32_t to)
         .group_count = peers->groups->count,
         .flags = WIRE_UPGRADED | disks_flags(peers) | (shared->contact ? WIRE_CONTACT : 0u) |
                  (replica_in(peers->groups->wanted_slots, to) ? WIRE_WANTED : 0u) |
-                 (peers->local->config.wants_together ? WIRE_TOGETHER : 0U),
+                 (peers->local->config.wants_together ? WIRE_TOGETHER : 0U) |
+                 (shared->draining ? WIRE_DRAINING : 0U),
         .id = shared->replicas.ids[shared->replicas.self],
         .wall_ms = shared->wall_ms,
         .sent_ms = shared->now_ms,

@@ -78,12 +78,13 @@ struct vsr_shared {
     struct roster founders; /* the names that found a group of which nobody has a history */
     struct roster forced;   /* if not empty: the operator's names for a new era */
     enum vsr_founding founding;
-    struct dun_id cluster; /* see identity.h; none: eras of unrelated histories may meet */
-    bool compares_choices; /* the format level allows FORMAT_CHOSEN; see vsr_replaced.c */
-    uint64_t given_up;     /* slots whose memory the operator has declared lost */
-    uint64_t answering;    /* slots whose present id has lately answered a packet of ours */
-    uint64_t broken;       /* slots whose link broke, and that have not been heard since */
-    uint64_t awaited;      /* slots that others hear, and that we have had no time to meet */
+    struct dun_id cluster;    /* see identity.h; none: eras of unrelated histories may meet */
+    bool compares_choices;    /* the format level allows FORMAT_CHOSEN; see vsr_replaced.c */
+    uint64_t given_up;        /* slots whose memory the operator has declared lost */
+    uint64_t answering;       /* slots whose present id has lately answered a packet of ours */
+    uint64_t broken;          /* slots whose link broke, and that have not been heard since */
+    uint64_t awaited;         /* slots that others hear, and that we have had no time to meet */
+    uint64_t others_draining; /* slots whose last packet said that they are stopping */
     uint64_t now_ms, wall_ms;
     struct pauses pauses;
     uint64_t boots[REPLICA_SLOTS]; /* newest known of each replica, and our own */

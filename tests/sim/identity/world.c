@@ -138,6 +138,7 @@ static void begin_life(struct host *h, bool discard)
         .prng_seed = dun_prng_next(&w->prng),
         .group_count = WORLD_GROUPS,
         .store = h->store,
+        .max_inflight = h->file.max_inflight,
         .log_bytes_max = 4096,
         .unready_grace_ms = 5000,
         .log = w->trace ? &h->log : NULL};

@@ -22,6 +22,7 @@ struct host_file {
     uint64_t replace_after_ms;                /* 0: two seconds */
     const struct store_namespace *namespaces; /* NULL: one that keeps all for WORLD_TTL_MS */
     uint32_t namespace_count;
+    uint32_t max_inflight;  /* as in node_config */
     uint64_t max_memory;    /* 0: plenty */
     uint64_t segment_bytes; /* of its log; 0: too large for any compaction */
 };

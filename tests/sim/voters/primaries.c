@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
-enum { SETTLE_MS = 8000, NOBODY = HOSTS };
-enum cause { KILL, SILENCE, STOP, SLOW_DISK, LITTLE_MEMORY, REMOVAL, CAUSES };
+enum { SETTLE_MS = 8000, STEP_MS = 4, NOBODY = HOSTS };
+enum cause { KILL, SILENCE, STOP, STOP_UNDER_LOAD, SLOW_DISK, LITTLE_MEMORY, REMOVAL, CAUSES };
 
 static const char *const each[] = {"0", "1", "2", "3", "4"};
 
@@ -18,7 +18,8 @@ static const char *start_voters(struct world *w, bool together, bool directory)
                        (struct host_file){.voters = five ? "12345" : "123",
                                           .join = hosts,
                                           .directory = directory,
-                                          .together = together});
+                                          .together = together,
+                                          .max_inflight = 16});
     EXPECT(w, world_until_ready(w, hosts, 15000));
     world_run(w, SETTLE_MS);
     return hosts;
@@ -77,6 +78,7 @@ static void unfit(struct world *w, const char *hosts, uint32_t leader, enum caus
     switch (cause) {
     case KILL: world_kill(w, each[leader]); return;
     case SILENCE: world_crash(w, each[leader]); return;
+    case STOP_UNDER_LOAD:
     case STOP:
         EXPECT(w, world_event(w, leader, (struct node_event){.type = NODE_EV_DRAIN}));
         return;
@@ -96,6 +98,17 @@ static void unfit(struct world *w, const char *hosts, uint32_t leader, enum caus
     DUN_UNREACHABLE();
 }
 
+/* Under load, one channel gets more publishes between two heartbeats than may be in flight. */
+static void run_step(struct world *w, uint32_t publisher, enum cause cause)
+{
+    struct node_event ev = {.type = NODE_EV_SUBMIT,
+                            .submit = {.cookie = NODE_COOKIE_NONE,
+                                       .channel = dun_slice_str("a"),
+                                       .data = dun_slice_str("1")}};
+    if (cause == STOP_UNDER_LOAD) (void)world_event(w, publisher, ev);
+    world_run(w, STEP_MS);
+}
+
 static void one_successor(struct world *w)
 {
     enum cause cause = w->seed % CAUSES;
@@ -103,10 +116,14 @@ static void one_successor(struct world *w)
     uint32_t leader = find_leader(w), have_led = 0;
     EXPECT(w, leader != NOBODY);
     if (w->failed) return;
+    for (uint32_t i = 100 + world_draw(w, 100); i > 0; i--)
+        run_step(w, leader == 0, cause);
     unfit(w, hosts, leader, cause);
-    for (uint32_t ms = 0; ms < SETTLE_MS; ms += 10, world_run(w, 10))
+    for (uint32_t ms = 0; ms < SETTLE_MS; ms += STEP_MS) {
+        run_step(w, leader == 0, cause);
         for (uint32_t host = 0; hosts[host] != '\0'; host++)
             if (host != leader && world_status(w, host).groups_primary != 0) have_led |= 1U << host;
+    }
     uint32_t successor = find_leader(w);
     EXPECT(w, successor != NOBODY && have_led == 1U << successor);
     if (w->failed || cause > SILENCE) return;
