@@ -147,6 +147,17 @@ static void print_table(const struct ask *a)
     }
 }
 
+/* Without this line, one voter that leads all groups would look like an accident. */
+static void print_primaries(const struct facts *f)
+{
+    bool together = false;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        if (p->report.json.len != 0 && !p->report.wants_together) return;
+        together |= p->report.wants_together;
+    }
+    if (together) puts("primaries: together, so one voter leads all groups");
+}
+
 /* ---- the namespaces ---- */
 
 /* These are lines with a prefix, because a script would take the rows of a second table for peers. */
@@ -356,6 +367,7 @@ static void print_text(const struct ask *asks, uint32_t count, const struct ask 
     if (best != NULL && best->answered) {
         print_table(best);
         print_details(best);
+        print_primaries(&best->facts);
         print_namespaces(with_history(asks, count, best));
         print_usage(with_history(asks, count, best));
         print_routes(&best->facts);

@@ -140,8 +140,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"restart_needed", LEVEL_NOTICE, "reload", NULL,
          "restart the peers one at a time; restart_needed in the log names the keys"},
     [FINDING_PRIMARIES_DIFFER] = {"primaries_differ", LEVEL_NOTICE, "primaries", NULL,
-                                  "give all voters the same cluster.primaries, and reload; that "
-                                  "key needs release 0.5.0"},
+                                  "give all voters the same cluster.primaries, and reload"},
     [FINDING_OWED_EXPIRED] = {"owed_expired", LEVEL_NOTICE, "backlog", NULL,
                               "see `dunlin sessions usage`; remove abandoned sessions, or raise "
                               "history_ttl and remove history_size in MQTT's namespace"},

@@ -75,7 +75,8 @@ static void judge_primaries(const struct facts *f, struct findings *all)
     }
     if (together != NULL && spread != NULL)
         facts_note(all, FINDING_PRIMARIES_DIFFER, NULL,
-                   "%.*s has cluster.primaries: together, but %.*s has not, so they stay spread",
+                   "%.*s has cluster.primaries: together, but %.*s has not, so each voter "
+                   "leads its share of the groups",
                    TEXT(together->name), TEXT(spread->name));
 }
 

@@ -5,7 +5,7 @@ import { dunlind } from '../lib/env.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
 import { reload } from '../lib/reload.mjs';
-import { CONFIG, startLoad, succeeds } from '../lib/voters.mjs';
+import { CONFIG, startLoad, succeeds, tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
 
 const [GROUPS, SOON] = [64, 90_000];
@@ -26,6 +26,7 @@ story('the setting is switched under load, and all groups follow one successor',
   const leader = await leaderOf(peers);
   const others = peers.filter((peer) => peer !== leader);
   await until('nothing is reported', SOON, async () => (await findings(others[0])).length === 0);
+  await until('the status names the setting', SOON, async () => /^primaries: together/m.test((await tool(others, 'status')).stdout));
 
   await leader.terminate();
   const successor = await leaderOf(others);
