@@ -19,6 +19,9 @@
 
 enum {
     CLOCK_SLEW = 64,
+    /* An idle group's clock is turned so often. After one large turn back, the next message would look
+     * that old to peers that have yet to hear of it. */
+    CLOCK_TURN_MS = 1000,
     CLOCK_DELAY_MS = 1000, /* an entry may be this old just because it had to travel */
 };
 
@@ -157,11 +160,9 @@ void vsr_clock_settle(struct vsr *v)
 
 /* ---- at the primary ---- */
 
-uint64_t vsr_clock_stamp(struct vsr *v)
+static void turn_towards_wall(struct vsr *v)
 {
-    DUN_ASSERT(v->status == VSR_NORMAL);
     const struct vsr_shared *shared = v->shared;
-    if (v->clock_ms == 0) set(v, shared->wall_ms); /* the first entry of the group */
     uint64_t time_ms = rules_entry_ms(vsr_clock(v), shared->wall_ms);
     v->clock_slew_ms += shared->now_ms - v->clock_at_ms;
     uint64_t turn = v->clock_slew_ms / CLOCK_SLEW;
@@ -171,7 +172,19 @@ uint64_t vsr_clock_stamp(struct vsr *v)
     else
         time_ms -= time_ms - shared->wall_ms < turn ? time_ms - shared->wall_ms : turn;
     vsr_clock_follow(v, time_ms);
+}
+
+void vsr_clock_tick(struct vsr *v)
+{
+    if (v->clock_ms != 0 && v->shared->now_ms - v->clock_at_ms >= CLOCK_TURN_MS)
+        turn_towards_wall(v);
+}
+
+uint64_t vsr_clock_stamp(struct vsr *v)
+{
+    DUN_ASSERT(v->status == VSR_NORMAL);
+    if (v->clock_ms == 0) set(v, v->shared->wall_ms); /* the first entry of the group */
+    turn_towards_wall(v);
     v->entry_ms = v->clock_ms;
-    DUN_ASSERT(v->entry_ms >= time_ms);
     return v->entry_ms;
 }

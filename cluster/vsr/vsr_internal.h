@@ -396,6 +396,7 @@ void vsr_clock_heard(struct vsr *v, const struct wire_frame *f);       /* a STAT
 void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure); /* a fetch has ended */
 void vsr_clock_settle(struct vsr *v); /* primary: adds the downtime, if enough peers have said it */
 uint64_t vsr_clock_stamp(struct vsr *v); /* primary: time of a new entry */
+void vsr_clock_tick(struct vsr *v);      /* at the primary */
 
 /* vsr_view_change.c */
 void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why);

@@ -266,6 +266,7 @@ void vsr_normal_tick(struct vsr *v)
     if (shared->now_ms - v->entered_ms > VSR_HANDOVER_FORGET_MS)
         v->handover_wait_ms = VSR_HANDOVER_WAIT_MS;
     if (primary == shared->replicas.self) {
+        vsr_clock_tick(v);
         primary_resend(v);
         vsr_handover_tick(v);
         return;

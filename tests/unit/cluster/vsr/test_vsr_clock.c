@@ -49,6 +49,21 @@ static void a_wall_clock_that_is_off_turns_it_by_a_64th_at_most(void **state)
     }
 }
 
+static void the_first_message_after_an_hour_does_not_set_it_back(void **state)
+{
+    (void)state;
+    struct one *o = primary_after(1700000000000U);
+    o->shared.wall_ms = vsr_clock(&o->v) - 360000;
+    for (uint32_t beat = 0; beat < 3600 * 5 + 4; beat++) {
+        o->shared.now_ms += 200;
+        o->shared.wall_ms += 200;
+        vsr_tick(&o->v);
+    }
+    uint64_t told_ms = vsr_clock(&o->v);
+    assert_in_range(told_ms - submit_at(o, o->shared.now_ms, o->shared.wall_ms), 1, 20);
+    one_destroy(o);
+}
+
 static void it_meets_the_wall_clock_and_stays_with_it(void **state)
 {
     (void)state;
@@ -205,6 +220,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wall_clock_that_is_off_turns_it_by_a_64th_at_most),
+        cmocka_unit_test(the_first_message_after_an_hour_does_not_set_it_back),
         cmocka_unit_test(it_meets_the_wall_clock_and_stays_with_it),
         cmocka_unit_test(a_backup_follows_the_primarys_clock_but_not_to_before_the_log),
         cmocka_unit_test(it_comes_with_the_log_after_a_quiet_time),
