@@ -161,6 +161,15 @@ void sim_config_check_yield(struct sim *s, const struct sim_peer *p)
         sim_fail(s, "%s has a majority, and yields to voters that it has replaced", p->name);
 }
 
+/* Do candidates found a cluster anew, while no peer runs that has the history of @old? */
+static bool founds_while_all_are_down(const struct sim *s, uint32_t group,
+                                      const struct node_group *now, const struct sim_config *old)
+{
+    for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+        if (q->up && q->had[group].log_era == old->era) return false;
+    return s->o.candidates && vsr_view_config(log_view_of(now)) == 1;
+}
+
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
                           const struct node_group *now, const struct sim_config *old)
 {
@@ -173,6 +182,12 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
     }
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);
+    if (sim_loss_barred(s) && founds_while_all_are_down(s, group, now, old)) {
+        sim_fail_named(s, "candidates_found_again",
+                       "%s founds group %u anew, though stopped voters have its history", p->name,
+                       group);
+        s->loss_excused = true;
+    }
     if (sim_loss_barred(s) && s->o.voters % 2 != 0 && s->two_replaced) {
         sim_fail_named(s, "replaced_voters_wake",
                        "%s: group %u has a new era, though its voters have woken", p->name, group);

@@ -372,7 +372,9 @@ static void check_notice(struct sim *s, struct sim_peer *p, const struct store_m
 void sim_edge_check_step(struct sim *s, struct sim_peer *p)
 {
     const struct node_out *out = node_out(p->node);
-    if (sim_is_voter(s, p->index) && (out->resync_any || p->cached))
+    /* The time may lie ahead already, because the voter has yet to learn of an edge. */
+    if (sim_is_voter(s, p->index) && (out->resync_any || p->cached) &&
+        s->edges->whole_us[p->index] < s->now_us)
         s->edges->whole_us[p->index] = s->now_us;
     if (!p->cached) return;
     for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {
