@@ -14,6 +14,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"io"
 	"iter"
 	"net"
 	"sync"
@@ -133,7 +134,8 @@ func (e *Engine) decrypt(c *Conn, buf []byte, n int) int {
 		k, err := c.session.tls.Read(buf[plain:])
 		plain += k
 		if err != nil {
-			if !errors.Is(err, errWouldBlock) {
+			// The last plaintext says why the server has closed. The socket's end follows it.
+			if !errors.Is(err, errWouldBlock) && (plain == 0 || !errors.Is(err, io.EOF)) {
 				e.lost(c, "TLS: "+err.Error())
 			}
 			return plain
