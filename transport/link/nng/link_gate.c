@@ -148,6 +148,7 @@ static void state_set(struct link_gate *g, struct conn *c, enum conn_state to)
     if (c->state == STRANGER) g->strangers--;
     if (c->state == DOOMED) g->doomed--;
     if (to == DOOMED) g->doomed++;
+    if (to == CUT) g->cut++;
     c->state = to;
 }
 
@@ -170,6 +171,20 @@ static bool make_room(struct link_gate *g, const struct addr *newcomer)
     return true;
 }
 
+static bool is_full(const struct link_gate *g)
+{
+    return g->conns.count - g->cut >= LINK_INBOUND_MAX;
+}
+
+/* (2) A fast crowd fills the table between two checks. The newcomer may be a peer, so it waits for
+ * the places of the doomed. A check that is under way may have passed them, so it waits for two. */
+static void wait_for_room(struct link_gate *g)
+{
+    uint64_t until = g->looks + 2;
+    while (is_full(g) && g->doomed > 0 && g->looks < until && !g->stopping)
+        pthread_cond_wait(&g->wake, &g->lock);
+}
+
 enum link_gate_entry link_gate_enter(struct link_gate *g, nng_pipe pipe)
 {
     struct ends ends;
@@ -177,7 +192,8 @@ enum link_gate_entry link_gate_enter(struct link_gate *g, nng_pipe pipe)
         return LINK_GATE_SHUT; /* gone already */
     enum link_gate_entry entry = LINK_GATE_SHUT;
     pthread_mutex_lock(&g->lock);
-    if (g->conns.count < LINK_INBOUND_MAX) {
+    wait_for_room(g);
+    if (!is_full(g)) {
         entry = make_room(g, &ends.far) ? LINK_GATE_CROWDED : LINK_GATE_IN;
         struct conn *c = dun_calloc(1, sizeof *c);
         c->id = (uint32_t)nng_pipe_id(pipe);
@@ -187,7 +203,7 @@ enum link_gate_entry link_gate_enter(struct link_gate *g, nng_pipe pipe)
         c->state = STRANGER;
         g->strangers++;
         g->roused = true;
-        pthread_cond_signal(&g->wake);
+        pthread_cond_broadcast(&g->wake);
         dun_map_insert(&g->conns, &c->node, c->id);
         dun_map_insert(&g->ends, &c->by_ends, ends_hash(g, &ends));
     }
@@ -214,6 +230,7 @@ void link_gate_refuse(struct link_gate *g, nng_pipe pipe)
 static void drop(struct link_gate *g, struct conn *c)
 {
     if (c->state == STRANGER || c->state == DOOMED) state_set(g, c, CUT);
+    if (c->state == CUT) g->cut--;
     dun_map_remove(&g->conns, &c->node);
     dun_map_remove(&g->ends, &c->by_ends);
     dun_free(c);
@@ -333,6 +350,8 @@ static void *run(void *arg)
     struct link_gate *g = arg;
     for (;;) {
         pthread_mutex_lock(&g->lock);
+        g->looks++;
+        pthread_cond_broadcast(&g->wake);
         pause_until_look(g);
         bool stopping = g->stopping;
         pthread_mutex_unlock(&g->lock);
@@ -370,12 +389,11 @@ int link_gate_start(struct link_gate *g, nng_listener listener)
 
 void link_gate_stop(struct link_gate *g)
 {
-    if (!g->started) return;
     pthread_mutex_lock(&g->lock);
     g->stopping = g->roused = true;
-    pthread_cond_signal(&g->wake);
+    pthread_cond_broadcast(&g->wake);
     pthread_mutex_unlock(&g->lock);
-    pthread_join(g->thread, NULL);
+    if (g->started) pthread_join(g->thread, NULL);
     g->started = false;
 }
 

@@ -5,7 +5,8 @@
  * Connections are closed by the next check: within LINK_LOOK_MS, or half a second if the process
  * has 100,000 descriptors besides those of clients. While nothing has to be closed, there is only
  * one check a second for (4), or one in 10 s with that many descriptors. Between two checks there
- * may be more connections than (2) allows, but at most LINK_INBOUND_MAX. */
+ * may be more connections than (2) allows, but at most LINK_INBOUND_MAX: then a newcomer waits for
+ * the next check. */
 #ifndef DUN_TRANSPORT_LINK_GATE_H
 #define DUN_TRANSPORT_LINK_GATE_H
 
@@ -46,6 +47,8 @@ struct link_gate {
     struct dun_map ends;     /* the same by addresses */
     uint32_t strangers;      /* without a valid packet so far; not counting the doomed */
     uint32_t doomed;         /* to be closed */
+    uint32_t cut;            /* closed, but NNG has not yet reported it */
+    uint64_t looks;          /* checks so far */
     struct dun_list waiting; /* the strangers, oldest first */
     uint64_t clock_ms;       /* advances with the checks, so not while the process is suspended */
 };

@@ -4,7 +4,9 @@
 #include "tests/unit/transport/link/peer.h"
 #include "transport/link/nng/link_gate.h"
 
+#include <nng/protocol/pipeline0/pull.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <sys/resource.h>
 
 static struct peer a, b;
@@ -159,16 +161,21 @@ static void a_crowd_that_does_not_greet_has_less_time(void **state)
     close(peer);
 }
 
+static void allow_connections(rlim_t count)
+{
+    struct rlimit rl;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &rl), 0);
+    if (rl.rlim_max < 2 * count + 200) skip();
+    rl.rlim_cur = 2 * count + 200;
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &rl), 0);
+}
+
 static void a_crowd_of_strangers_keeps_no_peer_out(void **state)
 {
     (void)state;
     enum { CROWD = LINK_INBOUND_MAX + 20 };
     static int fd[CROWD];
-    struct rlimit rl;
-    assert_int_equal(getrlimit(RLIMIT_NOFILE, &rl), 0);
-    if (rl.rlim_max < 2 * CROWD + 200) skip();
-    rl.rlim_cur = 2 * CROWD + 200;
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &rl), 0);
+    allow_connections(CROWD);
     for (int i = 0; i < CROWD; i++) {
         fd[i] = raw_dial(addr);
         assert_true(raw_write(fd[i], hello_push, sizeof hello_push));
@@ -177,6 +184,60 @@ static void a_crowd_of_strangers_keeps_no_peer_out(void **state)
     assert_true(peer_logged(&b, "strangers_closed"));
     for (int i = 0; i < CROWD; i++)
         close(fd[i]);
+}
+
+/* A port whose checks begin only when the test says so. */
+static struct {
+    struct link_gate gate;
+    atomic_int came, answered, shut;
+} late;
+
+static void on_late_pipe(nng_pipe pipe, nng_pipe_ev ev, void *arg)
+{
+    (void)arg;
+    if (ev != NNG_PIPE_EV_ADD_PRE) {
+        link_gate_leave(&late.gate, pipe);
+        return;
+    }
+    late.came++;
+    late.shut += link_gate_enter(&late.gate, pipe) == LINK_GATE_SHUT;
+    late.answered++;
+}
+
+static void wait_for_count(atomic_int *count, int want)
+{
+    for (uint64_t until = now_ms() + DEADLINE_MS; *count < want; pause_ms(1))
+        assert_true(now_ms() < until);
+}
+
+static void a_crowd_that_is_faster_than_the_checks_shuts_no_newcomer_out(void **state)
+{
+    (void)state;
+    enum { CROWD = LINK_INBOUND_MAX + 1 };
+    static int fd[CROWD];
+    nng_socket sock;
+    nng_listener listener;
+    int port;
+    char at[32];
+    allow_connections(CROWD);
+    assert_int_equal(link_gate_open(&late.gate), DUN_OK);
+    assert_int_equal(nng_pull0_open(&sock), 0);
+    assert_int_equal(nng_pipe_notify(sock, NNG_PIPE_EV_ADD_PRE, on_late_pipe, NULL), 0);
+    assert_int_equal(nng_pipe_notify(sock, NNG_PIPE_EV_REM_POST, on_late_pipe, NULL), 0);
+    assert_int_equal(nng_listen(sock, "tcp://127.0.0.1:0", &listener, 0), 0);
+    assert_int_equal(nng_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &port), 0);
+    snprintf(at, sizeof at, "127.0.0.1:%d", port);
+    for (int i = 0; i < CROWD; i++)
+        fd[i] = raw_push_from(1, at);
+    wait_for_count(&late.came, CROWD);
+    assert_int_equal(link_gate_start(&late.gate, listener), 0);
+    wait_for_count(&late.answered, CROWD);
+    link_gate_stop(&late.gate);
+    nng_close(sock);
+    link_gate_close(&late.gate);
+    for (int i = 0; i < CROWD; i++)
+        close(fd[i]);
+    assert_int_equal(late.shut, 0);
 }
 
 static void a_crowd_from_one_address_pushes_out_its_own_only(void **state)
@@ -274,6 +335,7 @@ int main(void)
     };
     static const struct CMUnitTest gossip_only[] = {
         GATE_TEST(so_it_is_where_the_port_listens_on_all_addresses),
+        GATE_TEST(a_crowd_that_is_faster_than_the_checks_shuts_no_newcomer_out),
     };
     static const struct CMUnitTest replication_only[] = {
         GATE_TEST(unfinished_messages_are_bounded_in_bytes),
