@@ -30,6 +30,8 @@
     X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")      \
     X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower")    \
     X(TOGETHER_ALONE, together_alone, "a voter gathers the groups that another one spreads")       \
+    X(BUSY_GROUP_STAYS, busy_group_stays, "a busy group's backups always seem to lag")             \
+    X(DRAINING_VOTER_LEADS, draining_voter_leads, "a voter that drains gets its groups back")      \
     X(CHANGE_WITHOUT_BASE, change_without_base, "a change applies to whatever list it finds")      \
     X(REPEAT_BEGINS_AGAIN, repeat_begins_again, "a repeat begins a cancelled change again")        \
     X(SEAL_AFTER_CANCEL, seal_after_cancel, "a change is made while its cancel is in the log")     \
@@ -98,6 +100,7 @@
     X(RESTORE_GIVES_WAY, restore_gives_way, "any peer with a newer log undoes a restore")          \
     X(LOGS_NOT_COMPARED, logs_not_compared, "a log is continued by one that contradicts it")       \
     X(LOSS_KEEPS_EPOCH, loss_keeps_epoch, "a peer gives up its commits under the same epoch")      \
+    X(IDLE_CLOCK_JUMPS, idle_clock_jumps, "an idle group's clock is turned back in one step")      \
     X(FOUNDERS_CLOCK, founders_clock, "a deposed first primary's wall clock stays in force")       \
     X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
@@ -416,6 +419,18 @@ static inline bool rules_voter_allows_together(bool wants_it)
     return wants_it || DUN_MUTATE(MUTATION_TOGETHER_ALONE);
 }
 
+/* What a backup is known to hold. In a busy group, the @head in its last heartbeat is far behind. */
+static inline uint64_t rules_backup_holds(uint64_t ack, uint64_t head)
+{
+    return ack > head && !DUN_MUTATE(MUTATION_BUSY_GROUP_STAYS) ? ack : head;
+}
+
+/* A voter that drains gets no group, except from another one that drains. */
+static inline bool rules_successor_drains(bool it_drains, bool we_drain)
+{
+    return it_drains && !we_drain && !DUN_MUTATE(MUTATION_DRAINING_VOTER_LEADS);
+}
+
 /* A log that is not current is known to lag, so that new subscriptions wait for it. */
 static inline bool rules_group_lags(bool current)
 {
@@ -462,6 +477,13 @@ static inline uint64_t rules_entry_ms(uint64_t clock_ms, uint64_t wall_ms)
 static inline bool rules_clock_is_provisional(uint64_t head)
 {
     return head <= 1 && !DUN_MUTATE(MUTATION_FOUNDERS_CLOCK);
+}
+
+/* An idle group's clock is turned in small steps. After one large turn back, the next message would look
+ * that old to peers that have yet to hear of it. */
+static inline bool rules_idle_clock_turns(void)
+{
+    return !DUN_MUTATE(MUTATION_IDLE_CLOCK_JUMPS);
 }
 
 /* ---- edges ---- */

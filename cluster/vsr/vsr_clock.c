@@ -19,9 +19,7 @@
 
 enum {
     CLOCK_SLEW = 64,
-    /* An idle group's clock is turned so often. After one large turn back, the next message would look
-     * that old to peers that have yet to hear of it. */
-    CLOCK_TURN_MS = 1000,
+    CLOCK_TURN_MS = 1000,  /* an idle group's clock is turned so often */
     CLOCK_DELAY_MS = 1000, /* an entry may be this old just because it had to travel */
 };
 
@@ -176,7 +174,8 @@ static void turn_towards_wall(struct vsr *v)
 
 void vsr_clock_tick(struct vsr *v)
 {
-    if (v->clock_ms != 0 && v->shared->now_ms - v->clock_at_ms >= CLOCK_TURN_MS)
+    if (v->clock_ms != 0 && v->shared->now_ms - v->clock_at_ms >= CLOCK_TURN_MS &&
+        rules_idle_clock_turns())
         turn_towards_wall(v);
 }
 

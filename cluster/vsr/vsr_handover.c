@@ -162,13 +162,13 @@ static uint32_t better_primary(const struct vsr *v)
         bool better = shared->draining || holds_more == 0 ? preferred : holds_more > 0;
         if (!better && !reaches_more_newcomers(v, i)) continue;
         if (replica_in(shared->slow_disks, i)) continue;
-        if (replica_in(shared->others_draining, i) && !shared->draining) continue;
+        if (rules_successor_drains(replica_in(shared->others_draining, i), shared->draining))
+            continue;
         const struct vsr_peer *p = &v->peers[i];
         /* Publishes would wait behind the snapshots that it is receiving. */
         uint64_t recovering_ms = shared->recovering_ms[i];
         if (recovering_ms != 0 && shared->now_ms - recovering_ms < VSR_RECOVERING_MS) continue;
-        /* In a busy group, the head in its last heartbeat is far behind. */
-        uint64_t held = p->ack > p->head ? p->ack : p->head;
+        uint64_t held = rules_backup_holds(p->ack, p->head);
         if (shared->usable[i] && well_connected(v, i) && p->valid && p->status == VSR_NORMAL &&
             vsr_view_cmp(p->view, v->view) == 0 && held + shared->max_inflight > v->commit)
             return i;
