@@ -222,7 +222,10 @@ static void check_deadlines(struct worker *w)
 {
     bool stalled = w->ticked_ms != 0 && w->hub.now_ms - w->ticked_ms > 2 * (uint64_t)TICK_MS;
     w->ticked_ms = stalled ? 0 : w->hub.now_ms;
-    if (!stalled) hub_tick(&w->hub);
+    if (stalled) return;
+    hub_tick(&w->hub);
+    /* The time for the pongs runs already. In the next turn, the pings could wait behind a broadcast. */
+    conns_write(&w->conns);
 }
 
 static void on_move(uv_timer_t *t)

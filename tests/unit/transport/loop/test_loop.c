@@ -21,6 +21,7 @@
 #include "transport/loop/loop.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/worker.h"
+#include "transport/net/conn.h"
 #include "transport/net/listen.h"
 #include "transport/protocol/route.h"
 
@@ -41,6 +42,7 @@ static const struct hub_namespace namespaces[] = {
 };
 
 static const struct stream_ops *carried_by = &stream_tcp; /* the next peer's clients */
+static uint32_t pinged_each_s;                            /* the same; 0: the default */
 
 struct peer {
     struct loop *loop;
@@ -136,6 +138,8 @@ static struct peer *peer_start_with(uint32_t workers, uint64_t inbox_bytes, cons
                                       .version = "test",
                                       .insecure = true,
                                       .api_key = "",
+                                      .ping_s = pinged_each_s,
+                                      .pong_s = pinged_each_s * 3600,
                                       .namespaces = namespaces,
                                       .namespace_count = DUN_COUNT(namespaces)};
     struct node_config nc = {.name = "n1",
@@ -856,6 +860,65 @@ static void a_listener_says_what_carries_its_bytes(void **state)
     peer_stop(p);
 }
 
+static atomic_bool next_write_is_slow;
+static atomic_bool has_pinged, ping_went_first; /* since the slow write */
+
+static bool has_piece(const struct iovec *pieces, uint32_t count, const char *text)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (memmem(pieces[i].iov_base, pieces[i].iov_len, text, strlen(text)) != NULL) return true;
+    return false;
+}
+
+static dun_err watched_writev(struct stream *s, const struct iovec *pieces, uint32_t count,
+                              size_t *len)
+{
+    if (has_piece(pieces, count, "HTTP/1.1 200") && atomic_exchange(&next_write_is_slow, false)) {
+        usleep(1100 * 1000); /* so a tick is due */
+        has_pinged = false;
+    }
+    if (has_piece(pieces, count, "\x81\x02{}")) has_pinged = true;
+    if (has_piece(pieces, count, "\"news\"")) ping_went_first = has_pinged;
+    return stream_tcp.writev(s, pieces, count, len);
+}
+
+/* A broadcast can take longer than the pong timeout, which runs from the tick. */
+static void a_ping_does_not_wait_behind_messages_that_follow_its_tick(void **state)
+{
+    (void)state;
+    struct stream_ops watched = stream_tcp;
+    watched.writev = watched_writev;
+    carried_by = &watched;
+    pinged_each_s = 1;
+    struct peer *p = peer_start(1, 0, NULL);
+    carried_by = &stream_tcp;
+    pinged_each_s = 0;
+    await_ready(p->port);
+    struct dun_buf b = {0};
+    int idle = dial_ws(p->port), subscriber = stream(p->port, "");
+    assert_true(hear_until(subscriber, &b, "\r\n\r\n"));
+    /* On a busy machine the worker may skip that tick. */
+    for (uint64_t until = dun_clock_mono_ms() + DEADLINE_MS; !ping_went_first;) {
+        assert_true(dun_clock_mono_ms() < until);
+        int publisher = dial(p->port);
+        for (int i = 0; i < CONN_NEW_INPUTS; i++)
+            assert_true(alive(publisher));
+        for (has_pinged = false; !has_pinged;)
+            assert_true(hear(idle, &b));
+        next_write_is_slow = true;
+        say_text(publisher, "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
+                            "POST /api/publish HTTP/1.1\r\nHost: h\r\nContent-Length: 29\r\n\r\n"
+                            "{\"channel\":\"a\",\"data\":\"news\"}");
+        b.len = 0;
+        assert_true(hear_until(subscriber, &b, "\"news\""));
+        close(publisher);
+    }
+    close(idle);
+    close(subscriber);
+    dun_buf_deinit(&b);
+    peer_stop(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -876,6 +939,7 @@ int main(void)
         cmocka_unit_test(a_peer_that_was_never_ready_says_why_at_once),
         cmocka_unit_test(a_peer_whose_core_hangs_is_not_ready),
         cmocka_unit_test(a_listener_says_what_carries_its_bytes),
+        cmocka_unit_test(a_ping_does_not_wait_behind_messages_that_follow_its_tick),
         cmocka_unit_test(a_stop_answers_the_publishes_it_has_taken_before_it_closes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
