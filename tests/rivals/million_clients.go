@@ -65,11 +65,16 @@ type ClientProcess struct {
 }
 
 // startClientProcess gives the process a low priority, because real clients take no time from the servers.
+// But W11t lasts until the first pings, and at that priority a client misses the pong timeout during a broadcast.
 // The clients connect to the first of addrs.
 func startClientProcess(work string, addrs []string, firstUser, count int) *ClientProcess {
 	self, err := os.Executable()
 	must(err)
-	p := &ClientProcess{count: count, cmd: exec.Command("nice", "-n", "12", self, clientsCommand,
+	nice := "12"
+	if work == millionWithTLS {
+		nice = "0"
+	}
+	p := &ClientProcess{count: count, cmd: exec.Command("nice", "-n", nice, self, clientsCommand,
 		fmt.Sprintf("%s %s %d %d", work, strings.Join(addrs, ","), firstUser, count))}
 	p.counts.Store(&ClientCounts{})
 	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=30", certVariable+"="+certificate().certPEM)
