@@ -47,6 +47,7 @@ packages_unit=(iproute2 nodejs npm python3 util-linux)
 packages_first=(
     "${packages_unit[@]}"
     clang-format clang-tidy python3-venv python3-yaml shellcheck
+    libmosquitto-dev # The lint reads the benchmark's forwarder.
     curl dnsmasq-base faketime haproxy procps
     "${packages_kafka[@]}"
 )
