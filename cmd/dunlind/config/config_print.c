@@ -10,6 +10,7 @@
 #include "cmd/dunlind/config/config_template.h"
 
 #include "base/assert.h"
+#include "transport/codec/base64.h"
 #include "transport/codec/utf8.h"
 
 #include <stdio.h>
@@ -33,10 +34,15 @@ static void print_text(struct dun_buf *out, const char *text)
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./";
     bool quotes = text[0] == '\0' || strchr("-.", text[0]) != NULL || strcmp(text, "null") == 0 ||
                   text[strspn(text, plain)] != '\0';
+    struct dun_slice rest = dun_slice_str(text);
+    if (!utf8_valid(rest)) {
+        dun_buf_str(out, TEMPLATE_BASE64_TAG " ");
+        base64_write(out, rest);
+        return;
+    }
     if (strstr(text, "${") != NULL || template_occurs(text, false))
         dun_buf_str(out, TEMPLATE_LITERAL_TAG " ");
     if (quotes) dun_buf_byte(out, '"');
-    struct dun_slice rest = dun_slice_str(text);
     while (rest.len > 0) {
         uint8_t c = rest.data[0];
         size_t n = utf8_char(rest.data, rest.len);
@@ -46,7 +52,7 @@ static void print_text(struct dun_buf *out, const char *text)
             dun_buf_printf(out, "\\%c", c);
         else
             dun_buf_byte(out, c);
-        rest = dun_slice(rest.data + (n > 0 ? n : 1), rest.len - (n > 0 ? n : 1));
+        rest = dun_slice(rest.data + n, rest.len - n);
     }
     if (quotes) dun_buf_byte(out, '"');
 }

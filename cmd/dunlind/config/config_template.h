@@ -12,6 +12,9 @@
 
 /* The YAML tag of a value that is taken as written. */
 #define TEMPLATE_LITERAL_TAG "!literal"
+/* The YAML tag of a value in base64. An option or a variable, such as a path, need not be UTF-8,
+ * but a YAML file must be. */
+#define TEMPLATE_BASE64_TAG "!base64"
 /* Ends the error message for a placeholder. */
 #define TEMPLATE_UNRENDERED                                                                 \
     "is an unrendered template; write the real value, or in the file " TEMPLATE_LITERAL_TAG \

@@ -14,6 +14,7 @@
 #include "cmd/spelling.h"
 #include "cmd/yaml_anchors.h"
 #include "cmd/yaml_limits.h"
+#include "transport/codec/base64.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -119,6 +120,23 @@ static char *found_path(const struct file *f, char *path)
     return path;
 }
 
+/* The bytes of @base64 as a string, for free_text(). NULL: a fault has been noted. */
+static char *decoded(const struct file *f, const char *key, const char *base64,
+                     const struct config_source *at)
+{
+    size_t room = strlen(base64), len = 0;
+    char *text = dun_calloc(room + 1, 1);
+    if (base64_read(dun_slice_str(base64), BASE64_PADDED, (uint8_t *)text, room, &len) &&
+        strlen(text) == len)
+        return text;
+    sodium_memzero(text, room);
+    dun_free(text);
+    config_fault(f->c, at,
+                 "%s: is not the base64 of a value without a NUL; correct it, or remove the tag",
+                 key);
+    return NULL;
+}
+
 /* The text of the scalar @n with its variables expanded, for free_text(). Sets at->literal.
  * NULL: a fault has been noted. */
 static char *expanded(const struct file *f, const char *key, const yaml_node_t *n,
@@ -126,8 +144,9 @@ static char *expanded(const struct file *f, const char *key, const yaml_node_t *
 {
     static const char standard[] = "tag:yaml.org,2002:";
     const char *tag = (const char *)n->tag;
-    at->literal = strcmp(tag, TEMPLATE_LITERAL_TAG) == 0;
-    if (at->literal) return dun_strdup(text_of(n));
+    bool is_base64 = strcmp(tag, TEMPLATE_BASE64_TAG) == 0;
+    at->literal = is_base64 || strcmp(tag, TEMPLATE_LITERAL_TAG) == 0;
+    if (at->literal) return is_base64 ? decoded(f, key, text_of(n), at) : dun_strdup(text_of(n));
     if (strncmp(tag, standard, sizeof standard - 1) != 0) {
         /* With !vault or !env, what follows is the name of a value and not the value. */
         config_fault(f->c, at,

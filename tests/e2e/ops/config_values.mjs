@@ -32,6 +32,14 @@ async function refused(pattern, yaml, env, ...args) {
   assert.match(stderr, pattern);
 }
 
+story('a value that is not UTF-8 is printed so that it can be read again', async () => {
+  const script = 'exec "$0" --print-config --set "token.issuer=$(printf "caf\\351")"';
+  const { stdout } = await finish('sh', ['-c', script, dunlind], {});
+  assert.match(stdout, /issuer: !base64 Y2Fm6Q== /);
+  assert.match(await printed(stdout), /issuer: !base64 Y2Fm6Q== /);
+  for (const wrong of ['caf!', 'YQBi']) await refused(/:1: token\.issuer: is not the base64/, `token: {issuer: !base64 ${wrong}}\n`);
+});
+
 story('variables are expanded in values, lists and namespaces', async () => {
   const yaml =
     'name: n${N}\nvoters: ${ALL}\njoin: ["${HOST}:7946"]\ntoken: {issuer: "$${N} costs $5, ${RAW}"}\n' +
