@@ -112,7 +112,6 @@ static dun_err create_routes(struct feed *f, const struct config *c, struct kafk
     if (table == NULL) return DUN_OK;
     f->host.name = c->name;
     f->host.group_count = DUN_GROUPS_DEFAULT;
-    o->max_memory = o->rule_count != 0 ? c->kafka.max_memory / 2 : c->kafka.max_memory;
     o->is_quiet = o->rule_count != 0 && !o->reads_later;
     dun_err e = routes_create(&f->routes, table, o, (enum kafka_partitioner)c->kafka.partitioner,
                               &f->host, why, why_size);
