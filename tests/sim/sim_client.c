@@ -130,8 +130,7 @@ static void try_peer(struct sim *s, uint32_t publish, uint32_t peer)
     if (s->peers[peer].paused || !sim_peer_submit_later(s, peer, attempt)) submit(s, attempt);
 }
 
-uint32_t sim_client_publish(struct sim *s, uint32_t client, uint32_t channel, bool keyed, int peer,
-                            bool probe)
+uint32_t sim_client_publish(struct sim *s, uint32_t client, uint32_t channel, bool keyed, int peer)
 {
     if (s->publish_count == s->publish_cap) {
         s->publish_cap = s->publish_cap == 0 ? 256 : 2 * s->publish_cap;
@@ -139,13 +138,13 @@ uint32_t sim_client_publish(struct sim *s, uint32_t client, uint32_t channel, bo
     }
     uint32_t number = s->publish_count++;
     s->publishes[number] = (struct sim_publish){
-        .channel = channel, .client = client, .keyed = keyed, .probe = probe, .only_peer = peer};
+        .channel = channel, .client = client, .keyed = keyed, .only_peer = peer};
     s->pending++;
     struct sim_client *c = &s->clients[client];
     c->open++;
     try_peer(s, number, peer >= 0 ? (uint32_t)peer : c->peer);
     if (keyed && peer < 0 && !s->failed && dun_prng_chance(&s->prng, s->o.hedge_ppm)) {
-        s->publishes[number].hedged = true; /* twice at once, as after a half-open connection */
+        /* twice at once, as after a half-open connection */
         try_peer(s, number, (uint32_t)dun_prng_range(&s->prng, 0, s->o.voters - 1));
     }
     return number;
@@ -177,8 +176,7 @@ static bool burst(struct sim *s, uint32_t client)
     uint32_t count = (uint32_t)dun_prng_range(&s->prng, 1, s->o.burst_max);
     uint32_t channel = (uint32_t)dun_prng_range(&s->prng, 0, s->o.channels - 1);
     for (uint32_t i = 0; i < count && s->publish_count < s->o.publishes_max && !s->failed; i++)
-        sim_client_publish(s, client, channel, dun_prng_chance(&s->prng, s->o.keyed_ppm), -1,
-                           false);
+        sim_client_publish(s, client, channel, dun_prng_chance(&s->prng, s->o.keyed_ppm), -1);
     return true;
 }
 
@@ -192,7 +190,7 @@ void sim_client_event(struct sim *s, const struct sim_event *ev)
         for (uint32_t i = 0; i < count && !s->failed; i++) {
             uint32_t channel = (uint32_t)dun_prng_range(&s->prng, 0, s->o.channels - 1);
             bool keyed = dun_prng_chance(&s->prng, s->o.keyed_ppm);
-            sim_client_publish(s, ev->a, channel, keyed, -1, false);
+            sim_client_publish(s, ev->a, channel, keyed, -1);
         }
     }
     if (s->o.cast_ppm != 0 && dun_prng_chance(&s->prng, s->o.cast_ppm)) {
@@ -242,7 +240,6 @@ static void reply_ok(struct sim *s, struct sim_peer *p, uint32_t attempt,
                  a->publish, pub->acked_seq, r->seq);
     pub->acked_seq = r->seq;
     pub->acked_epoch = r->epoch;
-    pub->acked_attempt = attempt;
     int64_t at = r->seq == 0 ? -1 : sim_check_at(s, pub->channel, r->epoch, r->seq);
     if (at >= 0 && s->attempts[at].publish != a->publish)
         sim_fail(s,

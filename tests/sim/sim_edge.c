@@ -462,8 +462,8 @@ static void publish(struct sim *s, uint32_t index)
 {
     for (uint32_t n = 1 + pick(s, 4); n > 0 && s->edges->publishes < PUBLISHES_MAX; n--) {
         s->edges->publishes++;
-        uint32_t number = sim_client_publish(s, 0, pick(s, s->o.channels),
-                                             chance(s, s->o.keyed_ppm), (int)index, false);
+        uint32_t number =
+            sim_client_publish(s, 0, pick(s, s->o.channels), chance(s, s->o.keyed_ppm), (int)index);
         s->publishes[number].only_peer = -1; /* the edge may go for good */
         if (s->failed) return;
     }

@@ -45,7 +45,7 @@ static void load(struct hot *h)
     uint32_t channel =
         s->publish_count % 10 == 0 ? 1 + s->publish_count / 10 % (s->o.channels - 1) : 0;
     uint32_t peer = (h->away + 1 + s->publish_count % (s->o.voters - 1)) % s->o.voters;
-    sim_client_publish(s, 0, channel, true, (int)peer, false);
+    sim_client_publish(s, 0, channel, true, (int)peer);
     uint64_t until_us = s->now_us + PUBLISH_US;
     while (sim_step(s, until_us))
         charge(h);

@@ -211,7 +211,7 @@ static bool publishing_goes_on(struct sim *s, uint32_t channel)
     for (uint32_t i = 0; i < s->o.voters; i++) {
         if (!reaches_majority(s, i)) continue;
         through[n] = i;
-        publishes[n++] = sim_client_publish(s, 0, channel, true, (int)i, true);
+        publishes[n++] = sim_client_publish(s, 0, channel, true, (int)i);
     }
     uint64_t ms = PUBLISH_MS + s->pending * (uint64_t)BACKLOG_MS;
     bool done = false;
@@ -234,7 +234,7 @@ static bool waits(const struct sim *s, uint32_t publish)
 static void ready_means_able(struct sim *s, uint32_t i, uint32_t channel)
 {
     if (!ready(s, i) || s->pending != 0) return;
-    uint32_t publish = sim_client_publish(s, 0, channel, true, (int)i, true);
+    uint32_t publish = sim_client_publish(s, 0, channel, true, (int)i);
     uint64_t until_us = s->now_us + patience_us(&s->peers[i]);
     while (!s->failed && waits(s, publish) && ready(s, i) && s->now_us < until_us)
         sim_run_ms(s, SAMPLE_US / 1000);

@@ -103,7 +103,7 @@ static uint64_t load(struct sim *s, uint64_t ms)
         uint32_t peer = turn % voters;
         uint32_t channel = (uint32_t)dun_prng_range(&s->prng, 0, s->o.channels - 1);
         if (peer != s->starve.cut && s->clients[peer].open < WINDOW)
-            sim_client_publish(s, peer, channel, true, (int)peer, false);
+            sim_client_publish(s, peer, channel, true, (int)peer);
         uint64_t until_us = s->now_us + every_us;
         while (sim_step(s, until_us)) {
         }

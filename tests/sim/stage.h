@@ -107,7 +107,7 @@ static inline uint32_t primary(struct sim *s)
 /* Publishes through @peer; true: acknowledged within @ms. */
 static inline bool publish(struct sim *s, uint32_t peer, uint64_t ms)
 {
-    uint32_t number = sim_client_publish(s, 0, 0, true, (int)peer, true);
+    uint32_t number = sim_client_publish(s, 0, 0, true, (int)peer);
     for (uint64_t t = 0; t < ms && !s->failed; t += STEP_MS) {
         sim_run_ms(s, STEP_MS);
         if (s->publishes[number].state == SIM_PUB_ACKED) return true;
