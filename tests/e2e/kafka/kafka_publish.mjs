@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { api, call } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { KafkaPath } from '../lib/kafka_path.mjs';
+import { range } from '../lib/mqtt_faults.mjs';
 import { strictCheck } from '../lib/open_faults.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -31,7 +32,6 @@ namespaces:
 `,
 });
 
-const range = (count) => Array.from({ length: count }, (_, i) => i);
 const codesOf = (replies) => [...new Set(replies.map((reply) => reply.error?.code ?? 0))];
 const ask = async (peer, method, body) => (await api(peer, method, body, { timeoutMs: SOON })).json();
 const warmUp = (peer, channel) => until(`${channel} takes publishes`, SOON, () => call(peer, 'publish', { channel, data: 0 }));
