@@ -56,11 +56,6 @@ static inline struct dun_slice store_tags_envelope(struct dun_slice tags)
     return tags;
 }
 
-static inline struct dun_slice store_msg_envelope(const struct store_msg *m)
-{
-    return store_tags_envelope(store_msg_tags(m));
-}
-
 /* Returns false for a message with QoS 0, which is owed to nobody. */
 static inline bool store_tags_are_reliable(struct dun_slice tags)
 {
