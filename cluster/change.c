@@ -88,8 +88,7 @@ bool voter_names_read(struct mp_reader *r, struct voter_names *out)
     *out = (struct voter_names){0};
     for (uint32_t count = mp_read_array(r, DUN_VOTERS_MAX); out->count < count; out->count++) {
         struct dun_slice name = mp_read_bytes(r, DUN_NAME_MAX);
-        if (!dun_name_ok(name)) return false;
-        memcpy(out->at[out->count], name.data, name.len);
+        if (!dun_name_copy(name, out->at[out->count])) return false;
         if (voter_names_has(out, out->at[out->count])) return false;
     }
     return mp_ok(r);

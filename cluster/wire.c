@@ -209,8 +209,7 @@ static void read_seats(struct mp_reader *r, struct roster *roster)
         char name[DUN_NAME_MAX + 1] = "";
         struct dun_slice text = mp_read_bytes(r, DUN_NAME_MAX);
         struct dun_id id = read_id(r);
-        if (dun_name_ok(text)) memcpy(name, text.data, text.len);
-        r->failed |= name[0] == '\0' || roster_has(roster, name);
+        r->failed |= !dun_name_copy(text, name) || roster_has(roster, name);
         if (mp_ok(r)) roster_add(roster, name, id);
     }
 }

@@ -81,9 +81,8 @@ static bool read_change(struct mp_reader *r, struct intent *out)
     uint64_t cause = mp_read_uint(r);
     struct dun_slice by = mp_read_bytes(r, DUN_NAME_MAX);
     if (out->id == 0) return to.count == 0;
-    if (to.count == 0 || cause >= CAUSES || !dun_name_ok(by)) return false;
+    if (to.count == 0 || cause >= CAUSES || !dun_name_copy(by, out->by)) return false;
     out->cause = (enum change_cause)cause;
-    memcpy(out->by, by.data, by.len);
     return true;
 }
 

@@ -87,8 +87,7 @@ static bool read_state(struct dun_slice bytes, struct kept_state *out)
         struct dun_slice text = mp_read_bytes(&r, DUN_NAME_MAX);
         struct dun_id id = {.hi = mp_read_uint(&r)};
         id.lo = mp_read_uint(&r);
-        if (!dun_name_ok(text)) return false;
-        memcpy(name, text.data, text.len);
+        if (!dun_name_copy(text, name)) return false;
         if (roster_has(&out->roster, name)) return false;
         roster_add(&out->roster, name, id);
     }

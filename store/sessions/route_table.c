@@ -161,12 +161,6 @@ static bool is_valid(struct dun_slice name, struct dun_slice source, struct dun_
            source.len <= DUN_CHANNEL_MAX && dun_name_ok(holder);
 }
 
-static void set_holder(struct route_state *state, struct dun_slice holder)
-{
-    memcpy(state->holder, holder.data, holder.len);
-    state->holder[holder.len] = '\0';
-}
-
 /* @route is NULL if it is new. */
 static void claim_route(struct session_run *run, struct session_route *route,
                         const struct session_entry *e)
@@ -195,7 +189,7 @@ static void claim_route(struct session_run *run, struct session_route *route,
     state->conn = run->fence->conn;
     state->number = 0;
     state->refusal = DUN_OK;
-    set_holder(state, e->peer);
+    (void)dun_name_copy(e->peer, state->holder);
     dun_blob_set(&route->source, e->filter);
     route->saved_ms = run->clock_ms;
     route->changed_ms = 0;
@@ -291,7 +285,7 @@ bool session_route_read(struct session_table *t, struct dun_slice bytes)
         return false;
     struct session_route *route = add_route(t, key.root, key.client);
     dun_blob_set(&route->source, source);
-    set_holder(&route->state, holder);
+    (void)dun_name_copy(holder, route->state.holder);
     for (size_t i = 0; i < DUN_COUNT(numbers); i++)
         *(uint64_t *)((char *)route + numbers[i]) = mp_read_uint(&in);
     struct route_key own = {.root = key.root, .name = key.client};
