@@ -130,7 +130,7 @@ void pending_record_level(struct voters *voters, uint32_t level);
 /* ---- level.c: the format level ---- */
 
 void level_ask(struct voters *voters, bool dry_run, struct change_verdict *out);
-/* Returns true if all live peers know our newest level. Otherwise writes the refusal to @out. */
+/* Returns true if all live peers know @level. Otherwise writes the refusal to @out. */
 bool level_is_known_to_all(const struct peers *peers, uint32_t level, struct change_verdict *out);
 /* After these two, the caller must call node_drain(). */
 void level_receive(struct voters *voters, uint64_t level);
