@@ -214,12 +214,6 @@ void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice de
     dun_buf_deinit(&name);
 }
 
-bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
-                          struct dun_slice user, struct dun_slice channel)
-{
-    return acl_namespace_grants_to(ns, right, user, dun_slice("", 0), channel);
-}
-
 bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right right,
                              struct dun_slice user, struct dun_slice device,
                              struct dun_slice channel)

@@ -29,10 +29,8 @@ bool acl_leaves_out(const struct hub_namespace *ns, struct dun_slice acl, enum r
 bool acl_has_foreign_wildcard(struct dun_slice name);
 /* The same, or if @name has a + or # that looks like a wildcard but is none in @ns. */
 bool acl_has_false_wildcard(const struct hub_namespace *ns, struct dun_slice name);
-/* Returns true if a list of @ns, with @user in place of "{user}", grants @channel. */
-bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
-                          struct dun_slice user, struct dun_slice channel);
-/* The same for a client that has chosen the id @device, which takes the place of "{client}". */
+/* Returns true if a list of @ns, with @user in place of "{user}", grants @channel.
+ * The id @device that a client has chosen takes the place of "{client}". */
 bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right right,
                              struct dun_slice user, struct dun_slice device,
                              struct dun_slice channel);

@@ -108,9 +108,10 @@ static void a_user_id_never_widens_an_entry(void **state)
         struct hub_namespace ns = {.subscribe_patterns = {2, {"other/{user}", t[i].entry}},
                                    .allow_subscribe_for_anonymous = true};
         struct dun_slice user = dun_slice_str(t[i].user), request = dun_slice_str(t[i].request);
-        if (acl_namespace_grants(&ns, RIGHTS_SUBSCRIBE, user, request) != t[i].want)
+        if (acl_namespace_grants_to(&ns, RIGHTS_SUBSCRIBE, user, dun_slice("", 0), request) !=
+            t[i].want)
             fail_msg("row %zu", i);
-        assert_false(acl_namespace_grants(&ns, RIGHTS_PUBLISH, user, request));
+        assert_false(acl_namespace_grants_to(&ns, RIGHTS_PUBLISH, user, dun_slice("", 0), request));
     }
 }
 
@@ -123,9 +124,12 @@ static void an_anonymous_client_needs_the_option_for_its_right(void **state)
                                    .publish_patterns = {1, {"#"}},
                                    .allow_subscribe_for_anonymous = (i & 1) != 0,
                                    .allow_publish_for_anonymous = (i & 2) != 0};
-        assert_int_equal(acl_namespace_grants(&ns, RIGHTS_SUBSCRIBE, nobody, channel),
-                         (i & 1) != 0);
-        assert_int_equal(acl_namespace_grants(&ns, RIGHTS_PUBLISH, nobody, channel), (i & 2) != 0);
+        assert_int_equal(
+            acl_namespace_grants_to(&ns, RIGHTS_SUBSCRIBE, nobody, dun_slice("", 0), channel),
+            (i & 1) != 0);
+        assert_int_equal(
+            acl_namespace_grants_to(&ns, RIGHTS_PUBLISH, nobody, dun_slice("", 0), channel),
+            (i & 2) != 0);
     }
 }
 
