@@ -8,8 +8,7 @@
 
 static dun_err refuse(struct api_refusal *why, const char *detail)
 {
-    *why = (struct api_refusal){.code = CMD_ERR_BAD_REQUEST, .detail = detail};
-    return DUN_E_DENIED;
+    return api_deny(why, CMD_ERR_BAD_REQUEST, detail);
 }
 
 static dun_err read_names(struct dun_slice array, struct dun_buf *scratch, struct voter_names *out,

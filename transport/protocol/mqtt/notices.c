@@ -20,9 +20,7 @@ static uint64_t draw_id(void)
 static void learn_level(struct mqtt_worker *w)
 {
     const struct hub_ops *ops = &w->session->hub->ops;
-    struct hub_status status;
-    ops->status(ops->ctx, &status);
-    w->has_windows = format_is_allowed(FORMAT_WINDOWS, status.node.change.level);
+    w->has_windows = format_is_allowed(FORMAT_WINDOWS, ops->format_level(ops->ctx));
 }
 
 /* ---- the cursor ---- */
