@@ -18,7 +18,7 @@ void export_begin(struct route_export *x)
     const struct route_state *s = &x->holder->view.state;
     x->first = x->next;
     x->acknowledged_to = x->read_to = x->saved_to = x->lost_to = s->seq;
-    x->alone_to = x->lost_ms = x->stuck_ms = 0;
+    x->alone_to = x->lost_ms = x->stuck_ms = x->pause_ms = x->retry_ms = 0;
     x->gaps_sent = 0;
     x->has_failed = false;
     x->owes_gap = (s->flags & ROUTE_OWES_GAP) != 0;

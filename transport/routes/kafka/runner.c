@@ -17,6 +17,7 @@ enum {
     IDLE_MS = 25,
     EXPORT_LINGER_MS = 10,
     STATUS_MS = 200,
+    OPEN_AGAIN_MS = 1000,
     LAST_SEND_MS = 300, /* a peer that stops goes on exporting for at most so long */
     KEEP_WITHOUT_KAFKA_MS = 10000,
     TAKE_WITHOUT_KAFKA_MS = 3000,
@@ -36,6 +37,8 @@ struct route_runner {
     struct route_export *export;
     struct route_writer exporter, direct;
     struct kafka_status *of_producer; /* too large for the stack */
+    char not_open[TROUBLE_TEXT_MAX];  /* why the holder's exporter could not be opened */
+    uint64_t open_ms;
     _Atomic uint64_t cluster;
     uint64_t status_ms, trouble_ms;
     uint64_t direct_sent, direct_failed, direct_failed_ms, direct_stuck_ms;
@@ -95,16 +98,25 @@ static dun_err send_export(void *ctx, uint64_t cookie, struct route_record *reco
     return route_writer_send(&r->exporter, cookie, record, cluster_text(r, text));
 }
 
+/* A cause such as a missing certificate file may pass, so the holder keeps trying. */
+static void open_exporter(struct route_runner *r, uint64_t now_ms, bool is_first_try)
+{
+    const struct dun_log *log = r->shared->host->log;
+    if (!is_first_try && now_ms - r->open_ms < OPEN_AGAIN_MS) return;
+    r->open_ms = now_ms;
+    if (!route_writer_open(&r->exporter, log, r->not_open, sizeof r->not_open) && is_first_try)
+        dun_log(log, DUN_LOG_ERROR, "route_not_started route=%s why=\"%s\"", r->route->name,
+                r->not_open);
+}
+
 static void run_export(struct route_runner *r, const struct route_moment *now,
                        enum holder_change change)
 {
-    const struct dun_log *log = r->shared->host->log;
-    char why[TROUBLE_TEXT_MAX];
     /* The next holder sends these records again, and must not be overtaken by them. */
     if (change == HOLDER_LOST) route_writer_close(&r->exporter);
     if (change == HOLDER_TOOK) export_begin(r->export);
-    if (change == HOLDER_TOOK && !route_writer_open(&r->exporter, log, why, sizeof why))
-        dun_log(log, DUN_LOG_ERROR, "route_not_started route=%s why=\"%s\"", r->route->name, why);
+    if (r->holder.holds && r->exporter.producer == NULL)
+        open_exporter(r, now->now_ms, change == HOLDER_TOOK);
     uint64_t sent = r->holder.holds ? export_turn(r->export, now) : 0;
     bool is_busy = r->holder.holds && r->export->first != r->export->next &&
                    now->now_ms - r->export->stuck_ms < STATUS_MS;
@@ -155,7 +167,10 @@ static uint64_t judge_export(struct route_runner *r, struct route_status *out)
     if (lag.bytes != 0 && lag.age_ms >= 1000)
         out->lasts_s = 1 + lag.room_bytes * (lag.age_ms / 1000) / lag.bytes;
     if (out->lasts_s > LASTS_S_MAX) out->lasts_s = 0;
-    if (r->exporter.producer != NULL) (void)ask_producer(r, &r->exporter, out);
+    if (r->exporter.producer != NULL)
+        (void)ask_producer(r, &r->exporter, out);
+    else
+        (void)snprintf(out->why, sizeof out->why, "%.319s", r->not_open);
     return r->export->stuck_ms;
 }
 
