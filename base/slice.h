@@ -38,6 +38,11 @@ static inline bool dun_slice_starts(struct dun_slice a, const char *prefix)
     return a.len >= strlen(prefix) && memcmp(a.data, prefix, strlen(prefix)) == 0;
 }
 
+static inline bool dun_slice_has(struct dun_slice a, int byte)
+{
+    return a.len != 0 && memchr(a.data, byte, a.len) != NULL;
+}
+
 /* Takes what stands before @separator off *text, or all of it. */
 static inline struct dun_slice dun_slice_take(struct dun_slice *text, char separator)
 {

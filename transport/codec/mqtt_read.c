@@ -74,11 +74,6 @@ static struct dun_slice read_binary(struct reader *r)
     return read_bytes(r, read_number(r, 2));
 }
 
-static bool contains(struct dun_slice text, char c)
-{
-    return text.len > 0 && memchr(text.data, c, text.len) != NULL;
-}
-
 /* These are U+0080 to U+009F, U+FDD0 to U+FDEF, and the last two characters of each plane. */
 static bool is_disallowed(const uint8_t *p, size_t len)
 {
@@ -100,7 +95,7 @@ bool mqtt_is_safe_text(struct dun_slice text)
 static struct dun_slice read_string(struct reader *r)
 {
     struct dun_slice text = read_binary(r);
-    refuse_if(r, contains(text, '\0') || !utf8_valid(text), MQTT_MALFORMED,
+    refuse_if(r, dun_slice_has(text, '\0') || !utf8_valid(text), MQTT_MALFORMED,
               "a string is not UTF-8, or has U+0000");
     refuse_if(r, r->is_in_message && !mqtt_is_safe_text(text), MQTT_MALFORMED,
               "a topic or property has a control character or a noncharacter, on which subscribers "
@@ -110,7 +105,7 @@ static struct dun_slice read_string(struct reader *r)
 
 static bool has_wildcard(struct dun_slice topic)
 {
-    return contains(topic, '+') || contains(topic, '#');
+    return dun_slice_has(topic, '+') || dun_slice_has(topic, '#');
 }
 
 static uint16_t read_packet_id(struct reader *r)

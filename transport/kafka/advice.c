@@ -19,14 +19,9 @@ static const struct {
         "records when they reconnect",
         "give the records keys and the channels {key}, or the topic one partition"}};
 
-static bool has_byte(struct dun_slice s, int byte)
-{
-    return s.data != NULL && memchr(s.data, byte, s.len) != NULL;
-}
-
 static bool looks_like_pattern(struct dun_slice key)
 {
-    if (has_byte(key, '*')) return true;
+    if (dun_slice_has(key, '*')) return true;
     while (key.len != 0)
         if (pattern_level_is_wildcard(dun_slice_take(&key, '/'))) return true;
     return false;
@@ -36,7 +31,7 @@ void advice_see_key(struct advice *a, struct dun_slice key, bool warn_private)
 {
     unsigned seen = key.data != NULL ? ADVICE_KEYED : ADVICE_KEYLESS;
     if (looks_like_pattern(key)) seen |= ADVICE_PATTERN_LIKE;
-    if (warn_private && has_byte(key, '#')) seen |= ADVICE_HASH;
+    if (warn_private && dun_slice_has(key, '#')) seen |= ADVICE_HASH;
     if ((seen & ~atomic_load_explicit(&a->seen, memory_order_relaxed)) != 0)
         atomic_fetch_or(&a->seen, seen);
 }

@@ -3,23 +3,18 @@
 
 #include "transport/codec/mqtt.h"
 
-static bool has_byte(struct dun_slice s, int byte)
-{
-    return s.len != 0 && memchr(s.data, byte, s.len) != NULL;
-}
-
 static struct template_part placeholder_of(struct dun_slice inner)
 {
     static const char *const names[] = {
         [TEMPLATE_TOPIC] = "topic",   [TEMPLATE_LEVEL] = "level", [TEMPLATE_USER] = "user",
         [TEMPLATE_CLIENT] = "client", [TEMPLATE_KEY] = "key",     [TEMPLATE_HEADER] = "header"};
-    bool has_colon = has_byte(inner, ':');
+    bool has_colon = dun_slice_has(inner, ':');
     struct dun_slice name = dun_slice_take(&inner, ':');
     struct template_part p = {.type = TEMPLATE_TOPIC, .text = inner};
     while (p.type < TEMPLATE_MISTAKE && !dun_slice_is(name, names[p.type]))
         p.type++;
     bool is_valid = p.type == TEMPLATE_LEVEL || p.type == TEMPLATE_HEADER
-                        ? inner.len != 0 && !has_byte(inner, '{')
+                        ? inner.len != 0 && !dun_slice_has(inner, '{')
                         : !has_colon;
     for (size_t i = 0; p.type == TEMPLATE_LEVEL && i < inner.len; i++) {
         is_valid = is_valid && i < 3 && inner.data[i] >= '0' && inner.data[i] <= '9';
@@ -73,7 +68,7 @@ const char *template_key_mistake(struct dun_slice key, struct dun_slice filter)
             return "write only {level:N}, {topic}, {user} or {client} in braces, and {{ or }} for "
                    "a brace";
         if (p.type == TEMPLATE_LEVEL && p.level == 0) return "the first level is {level:1}";
-        if (p.level > levels && !has_byte(filter, '#'))
+        if (p.level > levels && !dun_slice_has(filter, '#'))
             return "the filter has no such level; the first is {level:1}";
     }
     return NULL;
@@ -87,9 +82,9 @@ const char *template_to_mistake(struct dun_slice to)
     if (dun_slice_starts(to, "$share/")) return "no topic begins with $share/; write another level";
     for (struct template_part p; template_next(&to, &p);) {
         if (p.type == TEMPLATE_TEXT) {
-            if (has_byte(p.text, '+') || has_byte(p.text, '#'))
+            if (dun_slice_has(p.text, '+') || dun_slice_has(p.text, '#'))
                 return "a topic has no wildcard; write {key} or {header:NAME} in its place";
-            is_first_level = is_first_level && !has_byte(p.text, '/');
+            is_first_level = is_first_level && !dun_slice_has(p.text, '/');
         } else if (p.type != TEMPLATE_TOPIC && p.type != TEMPLATE_KEY &&
                    p.type != TEMPLATE_HEADER) {
             return "write only {key}, {topic} or {header:NAME} in braces, and {{ or }} for a brace";

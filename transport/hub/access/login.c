@@ -46,18 +46,14 @@ dun_err login_add_channel(struct login_channels *list, struct login_channel entr
     return DUN_OK;
 }
 
-static bool has_byte(struct dun_slice text, char c)
-{
-    return memchr(text.data, c, text.len) != NULL;
-}
-
 /* "#USER", or "NAMESPACE:#USER". None for a user whose id would make that a channel of others, or
  * of another namespace: such a client is to connect all the same. */
 static dun_err add_personal(struct login_channels *list, const char *ns, struct dun_slice user)
 {
     size_t at = list->texts.len;
     if (ns == NULL || user.len == 0 || strlen(ns) + 2 + user.len > DUN_CHANNEL_MAX) return DUN_OK;
-    if (has_byte(user, ',') || has_byte(user, '#') || (ns[0] == '\0' && has_byte(user, ':')))
+    if (dun_slice_has(user, ',') || dun_slice_has(user, '#') ||
+        (ns[0] == '\0' && dun_slice_has(user, ':')))
         return DUN_OK;
     dun_buf_str(&list->texts, ns);
     dun_buf_str(&list->texts, ns[0] == '\0' ? "#" : ":#");

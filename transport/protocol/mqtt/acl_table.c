@@ -30,14 +30,9 @@ struct mqtt_acl {
     bool has_denials;
 };
 
-static bool has_byte(struct dun_slice text, uint8_t byte)
-{
-    return text.len != 0 && memchr(text.data, byte, text.len) != NULL;
-}
-
 static bool has_wildcard(struct dun_slice text)
 {
-    return has_byte(text, '+') || has_byte(text, '#');
+    return dun_slice_has(text, '+') || dun_slice_has(text, '#');
 }
 
 static struct dun_slice after(struct dun_slice text, size_t len)
@@ -238,8 +233,9 @@ bool mqtt_acl_may_overlap(struct dun_slice rule, struct dun_slice filter)
         bool has_r = pattern_next_level(&of_rule, &r), has_f = pattern_next_level(&of_filter, &f);
         if (pattern_level_is(r, '#') || pattern_level_is(f, '#')) return true;
         if (!has_r || !has_f) return has_r == has_f;
-        bool is_open = has_byte(r, '{') || has_byte(r, USER_MARK) || has_byte(r, CLIENT_MARK) ||
-                       pattern_level_is(r, '+') || pattern_level_is(f, '+');
+        bool is_open = dun_slice_has(r, '{') || dun_slice_has(r, USER_MARK) ||
+                       dun_slice_has(r, CLIENT_MARK) || pattern_level_is(r, '+') ||
+                       pattern_level_is(f, '+');
         if (!is_open && !dun_slice_eq(r, f)) return false;
     }
 }
@@ -247,10 +243,10 @@ bool mqtt_acl_may_overlap(struct dun_slice rule, struct dun_slice filter)
 static bool names_client(struct dun_slice rules, const struct mqtt_acl_question *q)
 {
     /* In a denial, a name with a '/' shifts the levels that follow it. */
-    bool shifts = has_byte(q->user, '/') || has_byte(q->client, '/');
+    bool shifts = dun_slice_has(q->user, '/') || dun_slice_has(q->client, '/');
     uint8_t access;
     for (struct dun_slice filter; next_rule(&rules, &access, &filter);)
-        if ((access & q->access) != 0 && has_byte(filter, CLIENT_MARK) &&
+        if ((access & q->access) != 0 && dun_slice_has(filter, CLIENT_MARK) &&
             (shifts || mqtt_acl_may_overlap(filter, q->filter)))
             return true;
     return false;
