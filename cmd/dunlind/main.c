@@ -253,6 +253,17 @@ static bool has_no_secrets(const struct config *c)
            c->mqtt.client_ca == NULL;
 }
 
+static void warn_insecure(struct app *a, const struct config *c)
+{
+    /* A wrong token is still refused, so the channels can look protected. */
+    bool has_tokens = c->token_keys.count != 0 || c->jwks_url != NULL;
+    dun_log(&a->log, DUN_LOG_WARN,
+            "insecure why=\"client.insecure is set: anyone may use every channel%s\" remedy=\"set "
+            "%s, unless this is a test\"",
+            has_tokens ? ", also without a token" : "",
+            has_tokens ? "client.insecure: false" : "token.hmac_secret and api.key instead");
+}
+
 static void warn_about_access(const struct app *a, const struct config *c)
 {
     if (has_no_secrets(c))
@@ -319,11 +330,7 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
     config_voters_apply(c, &n);
     randombytes_buf(&n.prng_seed, sizeof n.prng_seed);
     log_listening(a, boot);
-    if (c->insecure)
-        dun_log(
-            &a->log, DUN_LOG_WARN,
-            "insecure why=\"client.insecure is set: anyone may use every channel\" remedy=\"set "
-            "token.hmac_secret and api.key instead, unless this is a test\"");
+    if (c->insecure) warn_insecure(a, c);
     reload_log_warnings(c, &a->log);
     warn_about_access(a, c);
     config_resume_log(c, &a->log);

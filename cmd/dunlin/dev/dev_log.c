@@ -51,7 +51,8 @@ static bool is_routine(struct dev_log *log, const char *entry)
     if (begins_with(entry, "info ") || begins_with(entry, "debug ")) return true;
     /* A cluster on 127.0.0.1 is meant to need no keys. */
     if (begins_with(entry, "warning link_unsealed ")) return true;
-    if (begins_with(entry, "warning insecure ")) return !has_own_client_address(log->plan);
+    if (begins_with(entry, "warning insecure "))
+        return !has_own_client_address(log->plan) && strstr(entry, "without a token") == NULL;
     return names_down_peer(log, entry);
 }
 

@@ -133,6 +133,11 @@ story('a start that cannot succeed ends, and says why', async () => {
   await expectExit(64, /no option but --port/, ...dev, 'start', 'n1', '--peers', 5);
 });
 
+story('a token secret that protects nothing gets a warning', async () => {
+  const dev = await startDev('--peers', '1', '--', '--set', `token.hmac_secret=${'0123456789abcdef'.repeat(2)}`);
+  await until('the warning shows', 5000, () => /warning insecure .*also without a token.*client\.insecure: false/.test(dev.it.stderr));
+});
+
 story('--verbose shows the whole log, and only the same user may kill a peer', async () => {
   const dev = await startDev('--peers', '1', '--verbose');
   await until('routine lines show', 5000, () => /^n1 \S+ info listening [^]* warning insecure /m.test(dev.it.stderr));
