@@ -205,7 +205,7 @@ static void clear_map(struct config_map *m)
 
 static dun_err check_origin(const struct setting *s, const char *item)
 {
-    char sent[CONFIG_ORIGIN_MAX + 1], want[CONFIG_ORIGIN_MAX + 64];
+    char sent[CONFIG_ORIGIN_MAX + 1], want[CONFIG_ORIGIN_MAX + 96];
     if (strcmp(item, "*") == 0 || strcmp(item, "null") == 0 || strcmp(item, "file://") == 0)
         return DUN_OK;
     if (config_parse_origin(item, sent) != DUN_OK)
@@ -214,7 +214,8 @@ static dun_err check_origin(const struct setting *s, const char *item)
     if (strcmp(item, sent) == 0) return DUN_OK;
     if (item[0] == '*' && strcmp(item, strstr(sent, "://") + 3) == 0)
         return DUN_OK; /* any scheme */
-    snprintf(want, sizeof want, "is not what browsers send; write \"%s\"", sent);
+    snprintf(want, sizeof want, "is not what browsers send; write \"%s\"%s", sent,
+             strstr(item, "://") == NULL ? ", or http:// for a page without TLS" : "");
     return bad(s, item, want);
 }
 

@@ -170,7 +170,7 @@ static void a_bad_value_is_named_with_its_line(void **state)
         {"api: {key: xxxxxxxxxxxxxxxx}\n", "api.key: this secret is one letter repeated"},
         {"client: {allowed_origins: [\"https://a/\"]}\n",
          "client.allowed_origins: \"https://a/\" is not what browsers send; write \"https://a\""},
-        {"client: {allowed_origins: [a.example]}\n", "write \"https://a.example\""},
+        {"client: {allowed_origins: [a.example]}\n", "write \"https://a.example\", or http://"},
         {"client: {allowed_origins: [\"http://A.example:80\"]}\n", "write \"http://a.example\""},
         {"client: {allowed_origins: [\"https://{a,b}.example\"]}\n",
          "is no origin; write SCHEME://HOST"},
