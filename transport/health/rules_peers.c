@@ -141,7 +141,9 @@ static void judge_spare_set(const struct peer_facts *p, struct findings *all)
                                        TEXT(p->name));
     if (found == NULL) return;
     uint64_t count = p->report.disk.history_sets;
-    dun_buf_str(&found->remedy, "to get it back, correct the settings. ");
+    dun_buf_str(&found->remedy,
+                "to get it back, correct the settings, and restart the voters one at "
+                "a time, as their files may still have it. ");
     if (count > 1) {
         dun_buf_printf(&found->remedy,
                        "%.*s has %" PRIu64 " copies, which dunlin store list shows. Each has only "
