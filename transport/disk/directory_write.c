@@ -293,7 +293,7 @@ static void count_aside(void *arg, const struct aside *set)
 
 struct directory_aside directory_aside(const struct directory *d)
 {
-    struct directory_aside all = {0};
+    struct directory_aside all = {.has_unsure = spare_has_unsure(d->fd)};
     (void)aside_list(d->fd, count_aside, &all); /* a disk that fails shows in the next write */
     return all;
 }

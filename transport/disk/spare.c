@@ -7,12 +7,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 enum { FREE_PART = 8 /* of a small file system */ };
 
-static const char unsure[] = "aside.unsure";
+static const char unsure[] = SPARE_UNSURE;
 static const char settings[] = FILES_SETTINGS, new_settings[] = FILES_SETTINGS ".new";
 
 bool spare_lacks_room(int dir)
@@ -50,9 +51,18 @@ int spare_confirm_unsure(int dir, char name[ASIDE_NAME_SIZE])
     return aside_finish(dir, unsure, JOURNAL_ASIDE_SETTINGS, name);
 }
 
-int spare_remove_unsure(int dir)
+static bool remove_unsure(int dir)
 {
-    return files_remove_folder(dir, unsure) == 0 ? fsync(dir) : -1;
+    return files_remove_folder(dir, unsure) == 0 && fsync(dir) == 0;
+}
+
+bool spare_expire_unsure(int dir, time_t now, uint64_t room_bytes)
+{
+    struct stat set;
+    struct statvfs s;
+    if (fstatat(dir, unsure, &set, 0) != 0) return false;
+    bool is_in_the_way = fstatvfs(dir, &s) == 0 && (uint64_t)s.f_bavail * s.f_frsize < room_bytes;
+    return (is_in_the_way || set.st_mtime < now - SPARE_KEEP_S) && remove_unsure(dir);
 }
 
 struct expiry {
@@ -84,7 +94,7 @@ static void note_newest(void *name, const struct aside *set)
 bool spare_make_room(int dir)
 {
     char newest[ASIDE_NAME_SIZE] = "";
-    if (spare_remove_unsure(dir) == 0) return true;
+    if (remove_unsure(dir)) return true;
     (void)aside_list(dir, note_newest, newest);
     return aside_remove(dir, newest) == 0 || errno == ENOTEMPTY;
 }

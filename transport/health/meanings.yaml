@@ -100,7 +100,7 @@
 - code: history_set_aside
   meaning: >-
     A peer's new settings have discarded most of a namespace's history. It keeps a copy for a day, from which you can
-    [get the history back](../run/data-directory.md#history-that-new-settings-discard). Its log names the namespace in `history_shrinks`.
+    [get the history back](../run/data-directory.md#history-that-new-settings-discard). Its log names the namespace in `history_shrinks` or `history_copy_kept`.
 - code: history_short
   meaning: >-
     A peer [drops messages before they expire](limits.md#when-memory-is-full), because it has reached

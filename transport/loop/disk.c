@@ -47,7 +47,8 @@ struct disk {
     const struct store *store;
     struct dun_buf settings;  /* as the directory has them, or will after the chores */
     bool settings_due;        /* the store may have others */
-    uint64_t unsure_until_ms; /* 0: there is no unsure set */
+    struct shrink_loss loss;  /* what this start has found */
+    uint64_t unsure_until_ms; /* 0: no unsure set waits to be judged */
 
     /* The core uses the directory too, at a start and a stop. Then the lanes have no batches, but the
      * log's thread still looks at it now and then. */
@@ -86,6 +87,7 @@ static void do_chores(struct disk *d)
 {
     struct disk_chores chores = d->chores;
     d->chores = (struct disk_chores){0};
+    if (chores.unsure == UNSURE_MAY_EXPIRE) d->chores.unsure = UNSURE_MAY_EXPIRE;
     d->chores_due = false;
     d->does_chores = true;
     pthread_mutex_unlock(&d->lock);
@@ -113,15 +115,19 @@ static void record_settings(struct disk *d)
 }
 
 /* Files of release 0.4.0 do not say under which settings they were written. So the other voters'
- * settings stand in for those. */
+ * settings stand in for those. If all voters have made the same slip, that shows nothing, so the set
+ * then stays without a finding. */
 static void judge_unsure_set(struct disk *d, const struct node_status *n, uint64_t now_ms)
 {
-    bool needed = n->voter && n->retention.setting != NULL;
+    struct store_stats s;
+    store_stats(d->store, &s);
+    bool keeps_less = n->retention.setting != NULL && (n->retention.in_namespace || s.evicted != 0);
+    bool needed = n->voter && keeps_less && d->loss.unsure && d->loss.before != 0;
     if (!n->ready) d->unsure_until_ms = now_ms + UNSURE_MS;
     if (!needed && now_ms < d->unsure_until_ms) return;
     d->unsure_until_ms = 0;
     pthread_mutex_lock(&d->lock);
-    d->chores.unsure = needed ? UNSURE_IS_NEEDED : UNSURE_IS_NEEDLESS;
+    d->chores.unsure = needed ? UNSURE_IS_NEEDED : UNSURE_MAY_EXPIRE;
     ask_for_chores(d);
     pthread_mutex_unlock(&d->lock);
 }
@@ -213,7 +219,7 @@ static void *run(void *arg)
             if (look_at_directory(d)) wake_core(lane);
             look_ms = dun_clock_mono_ms() + LOOK_EVERY_MS;
             pthread_mutex_lock(&d->lock);
-            if (d->aside.spare_count != 0) ask_for_chores(d);
+            if (d->aside.spare_count != 0 || d->aside.has_unsure) ask_for_chores(d);
         } else if (!looks && d->chores_due) {
             do_chores(d);
         } else if (batch != NULL) {
@@ -380,6 +386,7 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
     }
     log_report(d, &report, dun_clock_mono_ms() - start_ms);
     disk_chores_log_loss(&report.loss, d->config);
+    d->loss = report.loss;
     d->store = nc->store;
     d->settings_due = true;
     if (!large)
@@ -460,8 +467,10 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
     }
     record_settings(d);
     wait_until_idle(d);
-    if (spare_has_unsure(directory_descriptor(d->directory)))
+    if (spare_has_unsure(directory_descriptor(d->directory))) {
         d->unsure_until_ms = dun_clock_mono_ms() + UNSURE_MS;
+        if (d->loss.unsure && d->loss.before != 0) disk_chores_log_unsure(&d->loss, d->config);
+    }
     pthread_mutex_lock(&d->directory_lock);
     directory_report_progress(d->directory, NULL);
     dun_err e = directory_end_restore(d->directory);
