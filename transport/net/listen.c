@@ -6,7 +6,7 @@
  * (1) Input that we have not read yet is limited. By default the kernel would buffer
  *     megabytes for each connection, outside our memory budget, and a throttled
  *     publisher would notice too late.
- * (2) A connection ends when its host has acknowledged nothing for UNHEARD_MS, or has had
+ * (2) A connection ends when its host has acknowledged nothing for LISTEN_UNHEARD_MS, or has had
  *     no room for what we have to send. By default the kernel would retry for a quarter of
  *     an hour, and event streams send no answers that would show whether the client is
  *     alive.

@@ -179,7 +179,7 @@ enum counter_shape {
     COUNTER_SHAPE_SINGLE,
     COUNTER_SHAPE_BY_RESULT,  /* enum hub_gap; NONE: nothing was missing */
     COUNTER_SHAPE_BY_GAP,     /* enum hub_gap, without NONE */
-    COUNTER_SHAPE_BY_CLOSE,   /* protocol/metrics.c numbers the close codes */
+    COUNTER_SHAPE_BY_CLOSE,   /* protocol/admin/metrics.c numbers the close codes */
     COUNTER_SHAPE_BY_ERROR,   /* and the error codes */
     COUNTER_SHAPE_BY_BACKEND, /* enum backend_kind */
     COUNTER_SHAPE_HISTOGRAM   /* the events in each bucket, and the sum of their times */
