@@ -268,7 +268,7 @@ void worker_ops_receive(struct worker_ops *o, struct hub *h, const struct inbox_
 void worker_ops_count_bad(struct worker_ops *o, const struct hub *h)
 {
     uint64_t keys = counter_get(&h->counters, COUNTER_BAD_KEYS);
-    uint64_t tokens = counter_get(&h->counters, COUNTER_BAD_TOKENS);
+    uint64_t tokens = h->bad_signatures;
     if (keys == o->bad_keys && tokens == o->bad_tokens) return;
     pthread_mutex_lock(&o->l->status_lock); /* before the counts, which make the core look for it */
     o->l->bad_from = h->bad_from;

@@ -24,8 +24,8 @@ const headers = { 'X-API-Key': KEY };
 const code = (reply) => reply.error?.code;
 const token = (claims) => jwt(SECRET, { sub: 'anna', exp: inSeconds(600), ...claims });
 
-async function refused(connect) {
-  const raw = new Raw(n1);
+async function refused(connect, peer = n1) {
+  const raw = new Raw(peer);
   await raw.opened;
   raw.batch({ connect });
   return raw.end();
@@ -80,6 +80,20 @@ story('wrong keys and tokens are counted and logged, but not shown', async () =>
   });
   await n1.logged(/ secrets_refused name=n1 last_from=127.0.0.1 api_keys=\d+ tokens=\d+ remedy="/);
   assert.ok(!n1.log.some((line) => line.includes(guess) || line.includes('guessed key')));
+});
+
+story('only a wrong signature is logged as a wrong secret', async () => {
+  const [peer] = (await startCluster({ peers: 1, config: CONFIG })).peers;
+  const good = token();
+  const malformed = [JSON.stringify(good), 'undefined', `Bearer ${good}`, `${good}\n`, token({ info: 'x'.repeat(16_384) })];
+  for (const text of [...malformed, token({ sub: 1 })]) assert.equal((await refused({ token: text }, peer)).code, 3500);
+  await peer.logged(/ token_malformed from="127.0.0.1" why="the token is not a JWT/);
+  await peer.logged(/ token_malformed from="127.0.0.1" why="the token is over 16 KiB/);
+  await until('the metric counts them all', 5000, async () =>
+    /^dunlin_tokens_refused_total 6$/m.test((await request(`${peer.admin}/metrics`)).text));
+  await request(`${peer.url}/api/info`, { method: 'POST', headers: { 'X-API-Key': 'guessed key' }, body: '{}' });
+  assert.match(await peer.logged(/ secrets_refused /), / api_keys=1 tokens=0 /);
+  assert.ok(!peer.log.some((line) => line.includes('eyJ')));
 });
 
 story('permissions follow the namespace', async () => {

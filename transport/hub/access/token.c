@@ -2,6 +2,7 @@
 #include "transport/hub/access/token.h"
 
 #include "transport/hub/access/access.h"
+#include "transport/hub/conn/warn.h"
 #include "transport/hub/options.h"
 
 enum {
@@ -21,6 +22,35 @@ static bool too_many(struct session *s)
     return !dun_rate_window_take(&s->tokens, (uint32_t)session_now_s(s->hub), 1, A_SECOND + beyond);
 }
 _Static_assert(A_SECOND > DUN_CLIENT_CHANNELS_MAX + 1, "the connect has a token too");
+
+/* The log blames the secret only for a token whose signature was compared, and is wrong. */
+static void count_refusal(struct session *s, dun_err e, const struct jwt_refusal *refusal)
+{
+    static const struct hub_warning no_jwt = {
+        .event = "token_malformed",
+        .key = "from",
+        .why = "the token is not a JWT, so no secret was tried",
+        .remedy = "send the bare token, without quotes, blanks or a prefix; check what the "
+                  "client's getToken returns"};
+    static const struct hub_warning too_long = {
+        .event = "token_malformed",
+        .key = "from",
+        .why = "the token is over 16 KiB, so no secret was tried",
+        .remedy = "put less into its claims"};
+    char from[DUN_IP_TEXT_MAX + 1];
+    bool well_signed = refusal->claim != NULL;
+    s->refused_tokens++;
+    if (!well_signed && e != DUN_E_MALFORMED && e != DUN_E_TOO_BIG) {
+        session_bad_secret(s, COUNTER_BAD_TOKENS);
+        s->hub->bad_signatures++;
+        return;
+    }
+    counter_add(&s->hub->counters, COUNTER_BAD_TOKENS, 1);
+    if (!well_signed)
+        hub_warn(s->hub, e == DUN_E_TOO_BIG ? &too_long : &no_jwt,
+                 dun_slice_str(dun_ip_print(&s->ip, from)));
+}
+_Static_assert(DUN_TOKEN_MAX == 16 << 10, "as the text above says");
 
 static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
                       struct jwt_claims *out, struct jwt_refusal *refusal)
@@ -48,8 +78,7 @@ static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind k
             ;
         return DUN_E_UNREADY;
     }
-    s->refused_tokens++;
-    session_bad_secret(s, COUNTER_BAD_TOKENS);
+    count_refusal(s, e, refusal);
     return e;
 }
 

@@ -295,7 +295,8 @@ struct hub {
     struct hub_sessions sessions;
     struct hub_clients clients;
     struct hub_moves moves;
-    struct dun_ip bad_from; /* who sent the last wrong key or token */
+    struct dun_ip bad_from;  /* who sent the last wrong key or token */
+    uint64_t bad_signatures; /* the part of COUNTER_BAD_TOKENS that a wrong secret can explain */
 
     /* ---- publish/ ---- */
     struct hub_pending pending;
