@@ -172,13 +172,15 @@ static int apply_sets(struct config *c, const struct command_line *cl)
 int options_read_config(struct config *c, const struct command_line *cl)
 {
     if (cl->dev) config_set_dev(c); /* the weakest: whatever is given comes over it */
-    if (cl->file != NULL) config_read_file(c, cl->file, environ);
+    bool is_whole = cl->file == NULL || config_read_file(c, cl->file, environ);
     config_read_environment(c, environ);
     int status = apply_sets(c, cl);
     if (status != -1) return status;
     /* The checks below can end the process. What --check and --print-config say is no log. */
     if (c->log_format != 0 && !c->reloading && !cl->check && !cl->print)
         dun_log_set_encoder(log_json_encode);
+    /* The remaining checks would report the file's unread keys as missing. */
+    if (!is_whole) return -1;
     config_read_secrets(c);
     config_read_users(c, environ);
     config_check(c);

@@ -269,8 +269,9 @@ bool config_takes_one(const char *key);
 const char *config_key_like(const char *name);
 const char *config_option_like(const char *name);
 
-/* Reads a YAML file; its values replace earlier ones. ${NAME} is looked up in @environ_. */
-void config_read_file(struct config *c, const char *path, char *const *environ_);
+/* Reads a YAML file; its values replace earlier ones. ${NAME} is looked up in @environ_.
+ * Returns false if an error, such as one of syntax, has kept it from reading all keys. */
+bool config_read_file(struct config *c, const char *path, char *const *environ_);
 /* Reads @text, which is the file @path, as the value of mqtt.users. */
 void config_read_users_text(struct config *c, const char *path, const char *text,
                             char *const *environ_);

@@ -627,21 +627,24 @@ static void explain(const struct file *f, const yaml_parser_t *p, const char *te
                      p->problem_mark.column + 1);
 }
 
-/* Refuses a second document: text after a line "---" would be ignored. */
-static void refuse_more(const struct file *f, yaml_parser_t *parser, const char *text, size_t len)
+/* Refuses a second document: text after a line "---" would be ignored. Returns true if there
+ * is more text. */
+static bool refuse_more(const struct file *f, yaml_parser_t *parser, const char *text, size_t len)
 {
     yaml_document_t doc;
     if (!yaml_parser_load(parser, &doc)) {
         explain(f, parser, text, len);
-        return;
+        return true;
     }
     const struct config_source at = source_at(f, doc.start_mark.line);
-    if (yaml_document_get_root_node(&doc) != NULL)
-        config_fault(f->c, &at, "a second document begins here; write all keys into one");
+    bool has_more = yaml_document_get_root_node(&doc) != NULL;
+    if (has_more) config_fault(f->c, &at, "a second document begins here; write all keys into one");
     yaml_document_delete(&doc);
+    return has_more;
 }
 
-static void take_document(struct file *f)
+/* Returns false if the document has no keys that could be read. */
+static bool take_document(struct file *f)
 {
     const yaml_node_t *root = yaml_document_get_root_node(f->doc);
     const struct config_source at = {.from = dun_slice_str(f->path)};
@@ -660,6 +663,7 @@ static void take_document(struct file *f)
     else
         take_keys(f, "", root);
     dun_free(f->aliased);
+    return why == NULL && root != NULL && root->type == YAML_MAPPING_NODE;
 }
 
 /* The comments of an imported file name the keys that it came from. */
@@ -730,8 +734,9 @@ static void suggest_import(struct config *c, const char *path, const char *text,
     c->faults = faults;
 }
 
-static void read_text(struct file f, const char *text, size_t len)
+static bool read_text(struct file f, const char *text, size_t len)
 {
+    bool is_whole = false;
     size_t line = 0;
     yaml_parser_t parser;
     yaml_document_t doc;
@@ -746,29 +751,31 @@ static void read_text(struct file f, const char *text, size_t len)
     } else if (!yaml_parser_load(&parser, &doc)) {
         explain(&f, &parser, text, len);
     } else {
-        take_document(&f);
+        is_whole = take_document(&f);
         yaml_document_delete(&doc);
-        refuse_more(&f, &parser, text, len);
+        if (refuse_more(&f, &parser, text, len)) is_whole = false;
     }
     yaml_parser_delete(&parser);
+    return is_whole;
 }
 
-void config_read_file(struct config *c, const char *path, char *const *environ_)
+bool config_read_file(struct config *c, const char *path, char *const *environ_)
 {
     char *text;
     size_t len, faults_before = c->faults.len;
     bool has_namespace[DUN_NAMESPACES_MAX] = {false};
-    if (!slurp(c, path, &text, &len)) return;
-    read_text(
+    if (!slurp(c, path, &text, &len)) return false;
+    bool is_whole = read_text(
         (struct file){.c = c, .path = path, .variables = environ_, .has_namespace = has_namespace},
         text, len);
     if (c->faults.len > faults_before) suggest_import(c, path, text, faults_before);
     dun_free(text);
+    return is_whole;
 }
 
 void config_read_users_text(struct config *c, const char *path, const char *text,
                             char *const *environ_)
 {
-    read_text((struct file){.c = c, .path = path, .variables = environ_, .only_users = true}, text,
-              strlen(text));
+    (void)read_text((struct file){.c = c, .path = path, .variables = environ_, .only_users = true},
+                    text, strlen(text));
 }

@@ -551,6 +551,23 @@ static void all_faults_are_told_in_one_run(void **state)
     assert_non_null(strstr(said, "and more; correct these first"));
 }
 
+static void keys_that_were_not_read_are_not_reported_as_missing(void **state)
+{
+    static const char *const files[] = {"mqtt: {namespace: '@m'}\nname: [\n", "mqtt namespace\n",
+                                        "workers: 1\n---\nmqtt: {namespace: '@m'}\n", NULL};
+    char said[4096];
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(files); i++) {
+        if (files[i] != NULL) write_file("c.yaml", files[i]);
+        int status = run(files[i] != NULL
+                             ? "DUNLIND --check --voters a --set mqtt.listen=:1 --config c.yaml"
+                             : "DUNLIND --check --voters a --set mqtt.listen=:1 --config none.yaml",
+                         said, sizeof said);
+        if (status != 78 || strchr(said, '\n') != strrchr(said, '\n'))
+            fail_msg("file %zu: status %d, said: %s", i, status, said);
+    }
+}
+
 static void the_printed_configuration_makes_the_same_one(void **state)
 {
     (void)state;
@@ -880,6 +897,7 @@ int main(void)
         cmocka_unit_test(a_key_file_holds_keys_and_is_secret),
         cmocka_unit_test(options_have_their_exit_status),
         cmocka_unit_test(all_faults_are_told_in_one_run),
+        cmocka_unit_test(keys_that_were_not_read_are_not_reported_as_missing),
         cmocka_unit_test(the_printed_configuration_makes_the_same_one),
         cmocka_unit_test(later_sources_win),
         cmocka_unit_test(the_log_level_leaves_out_what_is_below),
