@@ -5,6 +5,7 @@
 #include "cmd/dunlind/config/config_routes.h"
 #include "store/sessions/command.h"
 #include "transport/codec/mqtt.h"
+#include "transport/protocol/mqtt/users.h"
 
 /* Retained messages of home automation exceed the usual size, and a fleet that connects creates a
  * pattern and several topics for each device. */
@@ -65,6 +66,21 @@ static void warn_of_open_tree(struct config *c, const struct hub_namespace *ns)
             ns->store.name);
 }
 
+/* Without an ACL file, Mosquitto allows everything, but Dunlin nothing. */
+static void warn_of_closed_tree(struct config *c, const struct hub_namespace *ns)
+{
+    const struct mqtt_users *users = c->mqtt.users.table;
+    bool grants = c->insecure || ns->allow_subscribe_for_client || ns->allow_publish_for_client ||
+                  ns->subscribe_patterns.count + ns->publish_patterns.count != 0;
+    if (c->mqtt.password_file != NULL && c->mqtt.acl_file == NULL && !grants && users != NULL &&
+        mqtt_acl_is_empty(mqtt_users_rules(users).listed))
+        config_warn(c, config_source_of(c, "mqtt.password_file"),
+                    "mqtt.password_file: its users may neither publish nor subscribe; set "
+                    "mqtt.acl_file, or allow_publish_for_client and allow_subscribe_for_client in "
+                    "namespace \"%s\"",
+                    ns->store.name);
+}
+
 static void finish_namespace(struct config *c, const struct config_source *at)
 {
     const char *name = c->mqtt.namespace;
@@ -82,6 +98,7 @@ static void finish_namespace(struct config *c, const struct config_source *at)
     } else {
         refuse_options(c, n);
         warn_of_open_tree(c, &c->namespaces[n]);
+        warn_of_closed_tree(c, &c->namespaces[n]);
         config_finish_routes(c);
         if (option_is_given(c, n, "history_size"))
             config_warn(c, option_source(c, n, "history_size"),

@@ -157,6 +157,23 @@ story('without the keys, a denial hides its topics and a wide filter is refused'
   assert.deepEqual(await textsUntilNow(client, client, 'a/end'), ['a/door']);
 });
 
+story('a refusal blames an ACL only if the client has one, and otherwise says what to set', async () => {
+  const users = { bare: { password: 'p' }, ann: { password: 'p', acl: { publish: ['b'] } } };
+  const [peer] = (await startMqtt({ peers: 1, config: { client: { allow_anonymous_connect_without_token: true }, mqtt: { users } } })).peers;
+  for (const client of [await as(peer, 'bare'), await as(peer, 'ann'), await mqttClient(peer)]) {
+    assert.equal(await client.publish('a', 'x'), NOT_AUTHORIZED);
+    assert.deepEqual(await client.subscribe(['a']), [NOT_AUTHORIZED]);
+  }
+  assert.equal(await codeOf(peer, { username: 'bare', password: 'p', will: { topic: 'a', payload: 'x' } }), NOT_AUTHORIZED);
+  for (const line of [
+    /user="bare".*nothing grants this user a publish .*allow_publish_for_client/,
+    /user="bare".*nothing grants this user this filter.*allow_subscribe_for_client/,
+    /user="bare".*nothing grants this user the topic of its will.*allow_publish_for_client/,
+    /user="".*nothing grants an anonymous client .*allow_subscribe_for_anonymous/,
+    /user="ann".*the user's acl or mqtt.acl_file denies this filter/,
+  ]) await peer.logged(line, WAIT_MS);
+});
+
 story("with narrow_filters, a reload of a listed user's acl applies to its connection", async () => {
   const usersWith = (filter) => JSON.stringify({ admin: ADMIN, ann: { password: 'p', acl: { subscribe: [filter, 'end'], publish: [filter] } } });
   const narrow = await startWithFile('users_file', usersWith('a/{client}'), { peers: 1, mqtt: { narrow_filters: true } });

@@ -174,6 +174,7 @@ static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
         {MQTT("users_file: users"), "mqtt.users_file: users has no user"},
         {MQTT("users: {a: {password: x}}, password_file: plain"), "plain has no user"},
         {MQTT("acl_file: plain"), "mqtt.acl_file: plain has no rule"},
+        {MQTT("password_file: hashes"), "its users may neither publish nor subscribe"},
         {MQTT("acl_file: cut"), "cut:1: mqtt.acl_file: this word is taken for the topic"},
         {USERS("a: {password: '" HASH "'}, b: {password: '" HASH "'}"), "looks like a hash"},
         {USERS("a: {password_file: hashes}"), "mqtt.users.a: this password looks like a hash"},

@@ -3,6 +3,7 @@
 
 #include "transport/protocol/mqtt/login.h"
 #include "transport/protocol/mqtt/message.h"
+#include "transport/protocol/mqtt/permit.h"
 #include "transport/protocol/mqtt/subs.h"
 #include "transport/protocol/mqtt/users.h"
 
@@ -86,12 +87,8 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
     }
     if (e != DUN_OK) {
         if (e == DUN_E_DENIED)
-            mqtt_conn_refuse(
-                c, will->topic,
-                (struct mqtt_problem){MQTT_NOT_AUTHORIZED,
-                                      "the user's acl denies the topic of its will, or neither it "
-                                      "nor the namespace's options allow it"});
-        else if (mqtt_is_refusal(e, &problem))
+            mqtt_conn_refuse(c, will->topic, mqtt_permit_refusal(c, MQTT_ACT_WILL));
+        else if (mqtt_is_refusal(c, e, &problem))
             mqtt_conn_refuse(c, will->topic, problem);
         else
             mqtt_conn_fail(c, e);
@@ -312,7 +309,7 @@ void mqtt_connect_replied(struct mqtt_conn *c, const struct node_reply *r)
         return;
     }
     if (c->work != NULL) dun_buf_deinit(&c->work->takeover);
-    if (r->err != DUN_OK && mqtt_is_refusal(r->err, &problem))
+    if (r->err != DUN_OK && mqtt_is_refusal(c, r->err, &problem))
         mqtt_conn_refuse(c, dun_slice("", 0), problem);
     else if (r->err != DUN_OK || r->seq == 0)
         mqtt_conn_fail(c, r->err != DUN_OK ? r->err : DUN_E_TIMEOUT);

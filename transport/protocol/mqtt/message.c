@@ -75,16 +75,12 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
     return true;
 }
 
-bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem)
+bool mqtt_is_refusal(const struct mqtt_conn *c, dun_err e, struct mqtt_problem *problem)
 {
     static const struct {
         dun_err e;
         struct mqtt_problem problem;
     } refusals[] = {
-        {DUN_E_DENIED,
-         {MQTT_NOT_AUTHORIZED,
-          "the user's acl or mqtt.acl_file denies this topic, or neither they nor the namespace's "
-          "options allow it to publish there"}},
         {DUN_E_NAME, {MQTT_BAD_TOPIC, "this is no valid topic"}},
         {DUN_E_TOO_BIG, {MQTT_QUOTA_EXCEEDED, "the payload is over store.max_message_size"}},
         {DUN_E_FULL,
@@ -94,6 +90,10 @@ bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem)
           "no memory is left for this user's retained messages and sessions; "
           "remove some, or raise store.state_memory if it is set, and else store.max_memory"}},
     };
+    if (e == DUN_E_DENIED) {
+        *problem = mqtt_permit_refusal(c, MQTT_ACT_PUBLISH);
+        return true;
+    }
     for (size_t i = 0; i < DUN_COUNT(refusals); i++) {
         if (refusals[i].e != e) continue;
         *problem = refusals[i].problem;

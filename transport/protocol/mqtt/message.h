@@ -12,7 +12,7 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
                              char name[DUN_CHANNEL_MAX], struct publish_request *out,
                              struct mqtt_problem *problem);
 /* Returns true, with *@problem, if @e refuses only that publish, so that the connection can go on. */
-bool mqtt_is_refusal(dun_err e, struct mqtt_problem *problem);
+bool mqtt_is_refusal(const struct mqtt_conn *c, dun_err e, struct mqtt_problem *problem);
 /* Returns true for the topic on which a bridge reports its state unasked. Without the right, that is dropped. */
 static inline bool mqtt_is_bridge_state(const struct mqtt_conn *c, struct dun_slice topic)
 {

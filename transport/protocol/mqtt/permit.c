@@ -99,6 +99,38 @@ bool mqtt_permit_hides(const struct mqtt_conn *c, struct dun_slice channel)
     return mqtt_permit_narrows(c) ? !may_read(c, channel) : is_denied(c, channel);
 }
 
+static bool has_rules(const struct mqtt_conn *c)
+{
+    const struct mqtt_users *users = c->session->hub->options->mqtt.users;
+    const struct mqtt_rules rules = rules_of(c);
+    return rules.file != NULL || mqtt_acl_has_denials(rules.listed) || own_acl(c).len != 0 ||
+           (c->is_listed && mqtt_users_acl(users, dun_blob_text(c->who.user)).len != 0);
+}
+
+struct mqtt_problem mqtt_permit_refusal(const struct mqtt_conn *c, enum mqtt_act act)
+{
+#define WHYS(what, right)                                                                         \
+    {                                                                                             \
+        "the user's acl or mqtt.acl_file denies " what                                            \
+        ", or neither they nor the namespace's options allow it",                                 \
+            "nothing grants this user " what                                                      \
+            "; set mqtt.acl_file, the user's acl, or the namespace's allow_" right "_for_client", \
+            "nothing grants an anonymous client " what                                            \
+            "; set mqtt.acl_file, or the namespace's allow_" right "_for_client and allow_" right \
+            "_for_anonymous"                                                                      \
+    }
+    static const struct {
+        const char *by_rules, *for_user, *for_anonymous;
+    } whys[] = {[MQTT_ACT_SUBSCRIBE] = WHYS("this filter", "subscribe"),
+                [MQTT_ACT_PUBLISH] = WHYS("a publish to this topic", "publish"),
+                [MQTT_ACT_WILL] = WHYS("the topic of its will", "publish")};
+#undef WHYS
+    const char *why = has_rules(c)                          ? whys[act].by_rules
+                      : dun_blob_text(c->who.user).len != 0 ? whys[act].for_user
+                                                            : whys[act].for_anonymous;
+    return (struct mqtt_problem){MQTT_NOT_AUTHORIZED, why};
+}
+
 /* ---- shares ---- */
 
 static bool rules_name_client(const struct mqtt_conn *c, struct dun_slice channel,

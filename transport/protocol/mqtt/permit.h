@@ -18,4 +18,9 @@ bool mqtt_permit_hides(const struct mqtt_conn *c, struct dun_slice channel);
 /* Returns false if a share of @channel could hide from @c what another client of its user may read. */
 bool mqtt_permit_shares(const struct mqtt_conn *c, struct dun_slice channel);
 
+enum mqtt_act { MQTT_ACT_SUBSCRIBE, MQTT_ACT_PUBLISH, MQTT_ACT_WILL };
+
+/* Explains why @c has no right to @act. It blames an ACL only if one can apply to @c. */
+struct mqtt_problem mqtt_permit_refusal(const struct mqtt_conn *c, enum mqtt_act act);
+
 #endif

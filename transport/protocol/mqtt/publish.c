@@ -133,7 +133,7 @@ static void settle_error(struct mqtt_conn *c, uint32_t tag, struct dun_slice top
     struct mqtt_problem problem = {0};
     if (e == DUN_OK || (e == DUN_E_DENIED && mqtt_is_bridge_state(c, topic)))
         settle(c, tag, problem);
-    else if (mqtt_is_refusal(e, &problem))
+    else if (mqtt_is_refusal(c, e, &problem))
         refuse_publish(c, tag, topic, problem,
                        e == DUN_E_DENIED || e == DUN_E_NAME || e == DUN_E_TOO_BIG);
     else

@@ -32,7 +32,7 @@ static bool is_stored(const struct mqtt_conn *c, struct dun_slice filter)
     return c->expiry_s != 0 || is_share(filter);
 }
 
-static struct mqtt_problem problem_of_access(dun_err e)
+static struct mqtt_problem problem_of_access(const struct mqtt_conn *c, dun_err e)
 {
     if (e == DUN_E_OVERLOADED)
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
@@ -44,9 +44,7 @@ static struct mqtt_problem problem_of_access(dun_err e)
             "grant the whole filter, and deny nothing in it by client id"};
     if (e == DUN_E_CONFIG)
         return (struct mqtt_problem){MQTT_BAD_FILTER, "the namespace has allow_wildcards: false"};
-    return (struct mqtt_problem){
-        MQTT_NOT_AUTHORIZED,
-        "the user's acl denies this filter, or neither it nor the namespace's options allow it"};
+    return mqtt_permit_refusal(c, MQTT_ACT_SUBSCRIBE);
 }
 
 /* Errors: those of access_decide(), and DUN_E_CONFLICT if the client may not be a member of this share. */
@@ -106,7 +104,7 @@ struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice f
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
                                      "the filters of a session may take at most 960 KiB"};
     dun_err e = decide(c, filter, channel, false, &grant);
-    return e == DUN_OK ? (struct mqtt_problem){0} : problem_of_access(e);
+    return e == DUN_OK ? (struct mqtt_problem){0} : problem_of_access(c, e);
 }
 
 /* ---- subscriptions ---- */
@@ -225,7 +223,7 @@ static void place(struct mqtt_conn *c, struct mqtt_sub *ms)
     dun_err e =
         fits ? decide(c, mqtt_sub_filter(ms), channel, ms->passed != 0, &grant) : DUN_E_NAME;
     if (e != DUN_OK) {
-        refuse_sub(c, ms, problem_of_access(e));
+        refuse_sub(c, ms, problem_of_access(c, e));
         return;
     }
     grant.sub.recoverable = grant.sub.positioned = grant.sub.deletions = true;

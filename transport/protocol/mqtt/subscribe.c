@@ -115,7 +115,7 @@ void mqtt_request_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
     DUN_LIST_EACH (r, &c->work->requests, struct mqtt_request, link) {
         if (r->tag != tag) continue;
         r->state = MQTT_REQUEST_DONE;
-        if (e == DUN_E_STATE_FULL && mqtt_is_refusal(e, &problem))
+        if (e == DUN_E_STATE_FULL && mqtt_is_refusal(c, e, &problem))
             refuse_new(c, r, problem);
         else if (e == DUN_E_FULL)
             mqtt_conn_refuse(c, dun_slice("", 0),
