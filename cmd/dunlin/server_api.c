@@ -41,9 +41,11 @@ static int classify_failure(struct server_api *a, bool changes)
             "outcome unknown: an attempt may have taken effect; repeat the command. Last attempt: ";
     if (r->e != DUN_OK)
         server_api_explain(a, "%sno server answered; %s", doubt, r->why);
-    else if (r->status == 401)
+    else if (r->status == 401) /* A peer does not reveal whether it has a key. */
         server_api_explain(
-            a, "%s%s needs an API key, or a different one: --api-key-file FILE or DUNLIN_API_KEY",
+            a,
+            "%s%s needs an API key, or a different one: --api-key-file FILE or DUNLIN_API_KEY. "
+            "If the peer has no api.key, it refuses every key; set one in its configuration",
             doubt, r->url);
     else if (is_unknown && a->detail[0] != '\0')
         server_api_explain(a, "%s%s answers: %s", doubt, r->url, a->detail);

@@ -114,7 +114,7 @@ story('a refusal says what to do', async () => {
   await fails(1, /needs history_size and history_ttl/, 'history', 'plain:a');
   await fails(1, /needs presence: true/, 'presence', 'plain:a');
   await fails(1, /another epoch/, 'history', 'log', '--since', '1234:1');
-  await fails(1, /needs an API key/, 'channels', '--api-key', 'a key that nobody has');
+  await fails(1, /needs an API key.*If the peer has no api\.key/, 'channels', '--api-key', 'a key that nobody has');
   await fails(1, /client port/, 'channels', '--server', n1.admin);
   const denied = await fails(1, /api.scopes/, 'connections', '--api-key', READER_KEY, '--json');
   assert.equal(JSON.parse(denied.stdout).error.code, 103);
