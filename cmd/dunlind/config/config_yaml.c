@@ -563,14 +563,20 @@ static bool has_bare_ipv6(const char *line, size_t len)
            (open == line || (open[-1] != '"' && open[-1] != '\''));
 }
 
-/* Returns true if @line has the placeholder of patterns outside quotes, where YAML reads a mapping. */
-static bool has_bare_user(const char *line, size_t len)
+/* Returns true if a placeholder of a pattern or a route begins outside quotes, at or before @column of
+ * @line. YAML reads a mapping there. */
+static bool has_bare_placeholder(const char *line, size_t len, size_t column)
 {
-    const char *mark = memmem(line, len, HUB_USER_MARK, strlen(HUB_USER_MARK));
+    static const char *const marks[] = {HUB_USER_MARK, HUB_DEVICE_MARK, "{key}",
+                                        "{topic}",     "{level:",       "{header:"};
     bool quoted = false;
-    for (const char *at = line; mark != NULL && at < mark; at++)
-        quoted ^= *at == '"' || *at == '\'';
-    return mark != NULL && !quoted;
+    for (size_t at = 0, characters = 0; at < len && characters <= column; at++) {
+        quoted ^= line[at] == '"' || line[at] == '\'';
+        characters += (line[at] & 0xc0) != 0x80;
+        for (size_t i = 0; !quoted && i < DUN_COUNT(marks); i++)
+            if (dun_slice_starts(dun_slice(line + at, len - at), marks[i])) return true;
+    }
+    return false;
 }
 
 /* Explains an error of libyaml to readers who do not write parsers. */
@@ -605,10 +611,10 @@ static void explain(const struct file *f, const yaml_parser_t *p, const char *te
     else if (p->problem_mark.column < end - start && text[start + p->problem_mark.column] == '@')
         config_fault(f->c, &at,
                      "this line is not YAML; write a tree's name in quotes, as in \"@iot\"");
-    else if (has_bare_user(text + start, end - start))
-        config_fault(
-            f->c, &at,
-            "this line is not YAML; write a pattern in quotes, as in \"devices/{user}/#\"");
+    else if (has_bare_placeholder(text + start, end - start, p->problem_mark.column))
+        config_fault(f->c, &at,
+                     "this line is not YAML; write a pattern in quotes, as in "
+                     "\"devices/{user}/#\", and likewise a route's template");
     else if (strstr(context, "flow") != NULL && memmem(text + start, end - start, "${", 2) != NULL)
         config_fault(
             f->c, &at,
