@@ -22,30 +22,39 @@ struct secret_file {
     const char *path;
     const struct config_source *at;
     bool multiline;
+    bool is_list;       /* of users or their rights */
     const char *remedy; /* if the file is missing or empty */
 };
 
 /* ---- reading one file ---- */
 
 /* Someone may have given the secret itself instead of its file, so only print what looks like a
- * path. */
-static const char *printable_path(const char *path)
+ * path. Base64 has slashes too, but hardly ever without a capital. */
+static bool looks_like_path(const char *path)
 {
-    return path[0] == '/' || strchr(path, '.') != NULL ? path : "the file";
+    return path[0] == '/' || strchr(path, '.') != NULL || access(path, F_OK) == 0 ||
+           (strchr(path, '/') != NULL && strpbrk(path, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == NULL);
 }
 
 static void file_fault(struct config *c, const struct secret_file *f, const char *what)
 {
-    config_fault(c, f->at, "%s: %.200s %s", f->key, printable_path(f->path), what);
+    config_fault(c, f->at, "%s: %.200s %s", f->key, f->path, what);
 }
 
 static void read_fault(struct config *c, const struct secret_file *f, int error)
 {
-    config_fault(c, f->at, "%s: cannot read %.200s: %s; %s", f->key, printable_path(f->path),
-                 strerror(error),
+    char directory[256], note[sizeof directory + 128] = "";
+    /* A list with passwords, given instead of its file, would have a colon. */
+    bool is_shown = looks_like_path(f->path) || (f->is_list && strchr(f->path, ':') == NULL);
+    if (f->path[0] != '/' && getcwd(directory, sizeof directory) != NULL)
+        (void)snprintf(note, sizeof note, " (the working directory is %s%s)", directory,
+                       is_shown ? "" : "; the name is not shown, as it could be the secret itself");
+    config_fault(c, f->at, "%s: cannot read %.200s: %s; %s%s", f->key,
+                 is_shown ? f->path : "the file", strerror(error),
                  error == EACCES
                      ? "let the service's user read it: chgrp dunlin FILE; chmod 640 FILE"
-                     : f->remedy);
+                     : f->remedy,
+                 note);
 }
 
 /* Only a warning: container platforms mount secrets with mode 0644 or 0444. */
@@ -198,8 +207,8 @@ static void resolve_key(struct config *c, uint32_t index)
         (void)snprintf(
             remedy, sizeof remedy,
             "make it with `dunlin keygen --out %.200s`, or copy it from a peer that has it",
-            printable_path(path) == path ? path : "FILE");
-    const struct secret_file f = {file->name, path, &at, cluster, remedy};
+            looks_like_path(path) ? path : "FILE");
+    const struct secret_file f = {file->name, path, &at, cluster, false, remedy};
     set_from_file(c, k->name, &f);
 }
 
@@ -237,8 +246,9 @@ static void resolve_pair(struct config *c, const struct key *k, struct config_ma
     struct config_pair *value = find_pair(m, name);
     if (value == NULL || file_wins(c, key, &value->source, file_key, &file.source)) {
         if (value != NULL) config_free_pair(take_pair(m, value));
-        const struct secret_file f = {file_key, file.value, &file.source, is_pem_key(key),
-                                      "name the file that holds the secret"};
+        const struct secret_file f = {file_key,     file.value,
+                                      &file.source, is_pem_key(key),
+                                      false,        "name the file that holds the secret"};
         set_from_file(c, key, &f);
         value = find_pair(m, name);
         if (value != NULL) {
@@ -316,7 +326,8 @@ void config_read_secrets(struct config *c)
 static char *read_password(struct config *c, const char *key, const char *path,
                            const struct config_source *at)
 {
-    const struct secret_file f = {key, path, at, false, "name the file that holds the password"};
+    const struct secret_file f = {key,   path,  at,
+                                  false, false, "name the file that holds the password"};
     char *text = dun_calloc(1, CONFIG_SECRET_MAX + 1);
     const char *secret = read_secret(c, &f, text);
     char *password = secret == NULL ? NULL : dun_strdup(secret);
@@ -330,8 +341,8 @@ static char *read_password(struct config *c, const char *key, const char *path,
 static char *read_users_file(struct config *c, const char *key, const char *path,
                              struct dun_buf *text)
 {
-    const struct secret_file f = {key, path, config_source_of(c, key), true,
-                                  "name the file that lists the users or their rights"};
+    const struct secret_file f = {key,  path, config_source_of(c, key),
+                                  true, true, "name the file that lists the users or their rights"};
     int fd = path == NULL ? -1 : open_secret(c, &f);
     if (fd < 0) return NULL;
     ssize_t n = 1;
@@ -406,7 +417,7 @@ static void read_pairs_again(struct config *c, const struct key *k, const char *
     for (struct config_pair *p = m->at; p < m->at + m->count; p++) {
         if (p->file == NULL || strcmp(p->file, path) != 0) continue;
         (void)snprintf(key, sizeof key, "%s.%s", k->name, p->name);
-        set_from_file(c, key, &(struct secret_file){key, path, &p->source, false, restore});
+        set_from_file(c, key, &(struct secret_file){key, path, &p->source, false, false, restore});
         if (p->names_file)
             config_check_secret(c, key, p->value, &p->source); /* see resolve_pair() */
         p->names_file = false;
@@ -421,8 +432,8 @@ void config_read_secret_again(struct config *c, const char *path)
         if (k->kind == MAP) read_pairs_again(c, k, path);
         if (k->kind != TEXT || (k->flags & KEY_FILE) == 0) continue;
         const char *named = *(char *const *)((const char *)c + k->offset);
-        const struct secret_file f = {k->name, path, &c->sources[i], (k->flags & KEY_CLUSTER) != 0,
-                                      restore};
+        const struct secret_file f = {
+            k->name, path, &c->sources[i], (k->flags & KEY_CLUSTER) != 0, false, restore};
         if (named != NULL && strcmp(named, path) == 0) set_from_file(c, k[-1].name, &f);
     }
 }

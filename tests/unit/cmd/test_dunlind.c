@@ -426,6 +426,12 @@ static void a_key_file_holds_keys_and_is_secret(void **state)
     (void)state;
     static const struct row t[] = {
         {"cluster: {key_file: none.key}\n", "c.yaml:1: cluster.key_file: cannot read none.key"},
+        {"api: {key_file: secrets/api}\n", "api.key_file: cannot read secrets/api: No such file"},
+        {"api: {key_file: a.key}\n", "(the working directory is /"},
+        {"api: {key_file: aB/c}\n", "the name is not shown, as it could be the secret itself"},
+        {"api: {key_file: blank}\n", "api.key_file: blank is empty"},
+        {"mqtt: {password_file: passwd}\n", "mqtt.password_file: cannot read passwd: No such file"},
+        {"mqtt: {users_file: 'a: {password: b}'}\n", "mqtt.users_file: cannot read the file"},
         {"cluster: {key_file: short.key}\n", "short.key:2: not a key of 32 bytes"},
         {"cluster: {key_file: empty.key}\n", "empty.key: holds no key"},
         {"cluster: {key_file: zero.key}\n", "zero.key:1: this key is all zeros"},
@@ -439,6 +445,7 @@ static void a_key_file_holds_keys_and_is_secret(void **state)
     snprintf(bad, sizeof bad, "%s0011\n", key);
     write_file("short.key", bad);
     write_file("empty.key", "\n");
+    write_file("blank", "\n");
     write_file("base64.key", "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n");
     snprintf(bad, sizeof bad, "%064d\n", 0);
     write_file("zero.key", bad);
