@@ -96,6 +96,25 @@ story('only a wrong signature is logged as a wrong secret', async () => {
   assert.ok(!peer.log.some((line) => line.includes('eyJ')));
 });
 
+story('an expiry in milliseconds is accepted, with a warning', async () => {
+  const ms = Date.now() + 600_000;
+  const uses = [
+    (raw) => raw.ask({ refresh: { token: token({ exp: ms }) } }),
+    (raw) => raw.ask({ subscribe: { channel: 'a', token: token({ channel: 'a', expire_at: ms }) } }),
+    async (_, peer) => (await connected(peer, { token: token({ exp: ms }) })).close(),
+  ];
+  for (const use of uses) {
+    const alone = await startCluster({ peers: 1, config: CONFIG });
+    const [peer] = alone.peers;
+    const raw = await connected(peer, { token: token() });
+    (await connected(peer, { token: token({ sub: 'in seconds', exp: 253402300799 }) })).close();
+    assert.equal((await use(raw, peer))?.error, undefined);
+    assert.match(await peer.logged(/ expiry_too_far /), /user="anna" .*milliseconds/);
+    raw.close();
+    await alone.stop();
+  }
+});
+
 story('permissions follow the namespace', async () => {
   const raw = await connected(n1, { token: token() });
   assert.equal(code(await raw.ask({ subscribe: { channel: 'closed' } })), 103);

@@ -100,7 +100,20 @@ void mistakes_check_spaces(struct hub *h, struct dun_slice channel)
     if (found) warn_of_name(h, &space, channel);
 }
 
-/* ---- the claim acl ---- */
+/* ---- claims ---- */
+
+static void check_expiry(struct hub *h, const struct jwt_claims *claims, struct dun_slice user)
+{
+    /* In milliseconds this is the year 2001. In seconds it is far beyond the year 9999, which some
+     * libraries write for "never". */
+    static const uint64_t too_far_s = 1000000000000;
+    static const struct hub_warning too_far = {
+        .event = "expiry_too_far",
+        .key = "user",
+        .why = "exp or expire_at seems to be in milliseconds, so it never comes",
+        .remedy = "write seconds since 1970 in the backend, or leave it out if no end is meant"};
+    if (claims->exp_s >= too_far_s || claims->expire_at_s >= too_far_s) hub_warn(h, &too_far, user);
+}
 
 void mistakes_check_claims(struct hub *h, const struct jwt_claims *claims)
 {
@@ -110,6 +123,7 @@ void mistakes_check_claims(struct hub *h, const struct jwt_claims *claims)
         .why = "all or part of the claim acl has the wrong shape, and grants nothing: " ACL_SHAPE,
         .remedy = "correct the claim in the backend, unless it is meant for another server"};
     if (acl_is_misshapen(claims->acl)) hub_warn_daily(h, &misshapen, claims->sub);
+    check_expiry(h, claims, claims->sub);
 }
 
 static bool is_open_to_all(const struct hub_namespace *ns, enum rights_right right)
@@ -134,6 +148,7 @@ void mistakes_check_grant(const struct access_request *q, const struct hub_names
         .remedy = "if the acl is meant as a limit, turn off allow_subscribe_for_client or "
                   "allow_publish_for_client"};
     struct hub *h = q->session->hub;
+    if (q->terms != NULL) check_expiry(h, q->terms, q->user);
     if (q->acl.len == 0) {
         if (q->basis == ACCESS_BY_TOKEN && q->terms->acl.len != 0)
             hub_warn_daily(h, &misplaced, q->user);
