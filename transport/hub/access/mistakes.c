@@ -148,7 +148,6 @@ void mistakes_check_grant(const struct access_request *q, const struct hub_names
         .remedy = "if the acl is meant as a limit, turn off allow_subscribe_for_client or "
                   "allow_publish_for_client"};
     struct hub *h = q->session->hub;
-    if (q->terms != NULL) check_expiry(h, q->terms, q->user);
     if (q->acl.len == 0) {
         if (q->basis == ACCESS_BY_TOKEN && q->terms->acl.len != 0)
             hub_warn_daily(h, &misplaced, q->user);
@@ -156,4 +155,5 @@ void mistakes_check_grant(const struct access_request *q, const struct hub_names
                acl_leaves_out(ns, q->acl, q->right, q->channel)) {
         hub_warn_daily(h, &bypassed, q->channel);
     }
+    if (q->terms != NULL) check_expiry(h, q->terms, q->user);
 }
