@@ -115,6 +115,36 @@ story('an expiry in milliseconds is accepted, with a warning', async () => {
   }
 });
 
+story('the debug log says what was refused, and for whom', async () => {
+  const [peer] = (await startCluster({ peers: 1, config: `${CONFIG}log: {level: debug}\n` })).peers;
+  const logs = (text) => until(`the log has ${text}`, 5000, () => peer.log.some((line) => line.includes(` debug client_refused ${text}`)));
+  await refused({}, peer);
+  await logs('request=connect code=3501 from=127.0.0.1 user="" channel="" why="bad request: the client has sent no token"');
+  const wrongType = new Raw(peer);
+  await wrongType.opened;
+  assert.equal(code(await wrongType.ask({ connect: { token: { token: token() } } })), 107);
+  await logs('request=connect code=107 from=127.0.0.1 user="" channel="" why="bad request: a field has the wrong type');
+  wrongType.close();
+  const raw = await connected(peer, { token: token({ sub: 'an"na\n' }) });
+  const who = `from=127.0.0.1 user="an'na?"`;
+  await raw.ask({ subscribe: { channel: 'none:a' } });
+  await logs(`request=subscribe code=102 ${who} channel="none:a" why="unknown channel: the namespace 'none' is not configured`);
+  await raw.ask({ publish: { channel: 'clo"sed\n', data: 1 } });
+  await logs(`request=publish code=103 ${who} channel="clo'sed?" why="permission denied"`);
+  raw.batch({ subscribe: { channel: 'b', token: token({ channel: 'c' }) } });
+  await logs(`request=subscribe code=3500 ${who} channel="b" why="invalid token"`);
+  const garbled = await connected(peer, { token: token() });
+  garbled.send(token());
+  await logs('request=unknown code=3501 from=127.0.0.1 user="anna" channel="" why="bad request: a command is malformed"');
+  await request(`${peer.url}/events/closed?token=${token()}`);
+  await logs('request=events code=403 from=127.0.0.1 user="anna" channel="closed" why="permission denied"');
+  await request(`${peer.url}/events/none:a?token=${token()}`);
+  await logs('request=events code=404 from=127.0.0.1 user="" channel="none:a" why="unknown channel');
+  assert.equal(peer.log.filter((line) => line.includes(' client_refused ')).length, 8);
+  assert.ok(!peer.log.some((line) => line.includes('eyJ')));
+  assert.ok(!n1.log.some((line) => line.includes(' client_refused ')), 'other levels have no such line');
+});
+
 story('permissions follow the namespace', async () => {
   const raw = await connected(n1, { token: token() });
   assert.equal(code(await raw.ask({ subscribe: { channel: 'closed' } })), 103);

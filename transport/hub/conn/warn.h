@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_HUB_CONN_WARN_H
 #define DUN_TRANSPORT_HUB_CONN_WARN_H
 
-#include "transport/hub/state/hub_state.h"
+#include "transport/hub/state/session_state.h"
 
 /* Each is a static object. Its address tells it from the others. */
 struct hub_warning {
@@ -17,5 +17,19 @@ void hub_warn(struct hub *h, const struct hub_warning *w, struct dun_slice subje
 void hub_warn_daily(struct hub *h, const struct hub_warning *w, struct dun_slice subject);
 /* Returns false if hub_warn() would log nothing now. */
 bool hub_warning_is_due(const struct hub *h, const struct hub_warning *w);
+
+/* A request that a client was refused. No field may hold a token. */
+struct hub_refusal {
+    const char *request;            /* such as "subscribe" */
+    unsigned code;                  /* as the client receives it */
+    struct dun_slice user, channel; /* empty: none, or not known */
+    struct dun_slice why;
+    const char *detail; /* is appended to `why`; may be NULL */
+};
+
+/* Returns false if hub_log_refusal() would log nothing, so that its caller can skip the work. */
+bool hub_logs_refusals(const struct hub *h);
+/* Logs every refusal, at the level debug. */
+void hub_log_refusal(const struct session *s, const struct hub_refusal *r);
 
 #endif

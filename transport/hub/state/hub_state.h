@@ -291,6 +291,7 @@ struct hub {
     struct dun_buf replies; /* to the client */
     struct dun_buf scratch; /* decoded strings of one command */
     struct dun_buf body;    /* one HTTP answer's body, or a token's claims */
+    void *command;          /* a protocol's note of the command that it runs; NULL: none */
 
     struct hub_sessions sessions;
     struct hub_clients clients;

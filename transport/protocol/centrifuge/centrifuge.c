@@ -82,17 +82,6 @@ static bool is_busy(const struct session *s)
            (s->waiting > 0 && s->extra->backlog.len > 0);
 }
 
-static struct dun_slice channel_of(const struct cmd *c)
-{
-    if (c->type == CMD_SUBSCRIBE) return c->subscribe.channel;
-    if (c->type == CMD_UNSUBSCRIBE) return c->unsubscribe.channel;
-    if (c->type == CMD_PUBLISH) return c->publish.channel;
-    if (c->type == CMD_HISTORY) return c->history.channel;
-    if (c->type == CMD_SUB_REFRESH) return c->sub_refresh.channel;
-    if (c->type == CMD_PRESENCE || c->type == CMD_PRESENCE_STATS) return c->presence.channel;
-    return dun_slice("", 0);
-}
-
 static bool awaits_tree(const struct session *s)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
@@ -105,10 +94,10 @@ static bool awaits_tree(const struct session *s)
 static bool follows_subscribe(const struct session *s, const struct cmd *c)
 {
     if (s->waiting == 0 || c->bad_value) return false;
-    bool in_tree = pattern_in_tree(channel_of(c));
+    bool in_tree = pattern_in_tree(centrifuge_channel_of(c));
     if (in_tree && c->type == CMD_PUBLISH) return awaits_tree(s);
     if (!in_tree && s->hub->sources.cache.turn == 0) return false;
-    const struct sub *sub = sub_find(s, channel_of(c));
+    const struct sub *sub = sub_find(s, centrifuge_channel_of(c));
     return sub != NULL && sub_is_placing(sub);
 }
 

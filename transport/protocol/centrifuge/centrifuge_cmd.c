@@ -500,7 +500,7 @@ static bool is_hasty(struct session *s, const struct cmd *c)
     return !dun_rate_take(&centrifuge_extra(conn)->command_rate, limit, now_us);
 }
 
-void centrifuge_cmd_run(struct session *s, const struct cmd *c)
+static void run_command(struct session *s, const struct cmd *c)
 {
     if (!centrifuge_conn(s)->connected && c->type != CMD_CONNECT) {
         centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
@@ -535,4 +535,13 @@ void centrifuge_cmd_run(struct session *s, const struct cmd *c)
     case CMD_TYPE_COUNT: break;
     }
     DUN_UNREACHABLE();
+}
+
+void centrifuge_cmd_run(struct session *s, const struct cmd *c)
+{
+    struct hub *h = s->hub;
+    struct centrifuge_running running = {.session = s, .cmd = c};
+    h->command = &running;
+    run_command(s, c);
+    h->command = NULL;
 }

@@ -145,6 +145,70 @@ static bool is_long(const struct cmd_result *r)
                              (r->type == CMD_SUBSCRIBE && r->subscribe.publication_count > 0));
 }
 
+struct dun_slice centrifuge_channel_of(const struct cmd *c)
+{
+    if (c->type == CMD_SUBSCRIBE) return c->subscribe.channel;
+    if (c->type == CMD_UNSUBSCRIBE) return c->unsubscribe.channel;
+    if (c->type == CMD_PUBLISH) return c->publish.channel;
+    if (c->type == CMD_HISTORY) return c->history.channel;
+    if (c->type == CMD_SUB_REFRESH) return c->sub_refresh.channel;
+    if (c->type == CMD_PRESENCE || c->type == CMD_PRESENCE_STATS) return c->presence.channel;
+    return dun_slice("", 0);
+}
+
+/* Returns NULL unless a command of @s is running. */
+static const struct centrifuge_running *running_of(const struct session *s)
+{
+    const struct centrifuge_running *running = s->hub->command;
+    return running != NULL && running->session == s ? running : NULL;
+}
+
+/* The protocol has one text for each code, which may have several causes. Returns NULL if there is
+ * nothing to add. */
+static const char *explain_refusal(const struct session *s, const struct cmd *c, unsigned code,
+                                   char out[EXPLAIN_SIZE])
+{
+    bool connected = centrifuge_conn(s)->connected;
+    if (c == NULL) return code == CMD_CLOSE_BAD_REQUEST ? "a command is malformed" : NULL;
+    if (c->bad_value) return "a field has the wrong type, or an invalid value";
+    if (code == CMD_CLOSE_BAD_REQUEST && c->type == CMD_CONNECT)
+        return connected ? "the client is already connected" : "the client has sent no token";
+    if (code == CMD_CLOSE_BAD_REQUEST && !connected) return "the first command must be connect";
+    if (code != CMD_ERR_UNKNOWN_CHANNEL) return NULL;
+    if (c->type == CMD_CONNECT) return "the client is granted a channel of an unknown namespace";
+    struct dun_slice channel = centrifuge_channel_of(c);
+    bool unknown = access_name_ok(channel) && hub_ns(s->hub, channel) == NULL;
+    return unknown ? explain_unknown_channel(s->hub, channel, out) : NULL;
+}
+
+/* @running is NULL if the command is malformed, or has waited for the cluster.
+ * @text is what the client receives, and is @usual unless it explains itself. */
+static void log_refusal(const struct session *s, const struct centrifuge_running *running,
+                        unsigned code, const char *text, bool usual)
+{
+    char detail[EXPLAIN_SIZE];
+    if (!hub_logs_refusals(s->hub)) return;
+    const struct cmd *c = running != NULL ? running->cmd : NULL;
+    struct hub_refusal r = {.request = "unknown",
+                            .code = code,
+                            .user = dun_blob_text(centrifuge_conn(s)->who.user),
+                            .why = dun_slice_str(text),
+                            .detail = usual ? explain_refusal(s, c, code, detail) : NULL};
+    if (c != NULL) r.request = c->type == CMD_PONG ? "pong" : cmd_type_name(c->type);
+    if (c != NULL && !c->bad_value) r.channel = centrifuge_channel_of(c);
+    if (c != NULL && running->user.len > 0) r.user = running->user;
+    hub_log_refusal(s, &r);
+}
+
+static void log_error(const struct session *s, const struct cmd_result *r)
+{
+    const struct centrifuge_running *running = running_of(s);
+    bool usual = r->error_text == NULL;
+    /* A command can also fail an earlier one, as an unsubscribe does. */
+    if (running != NULL && running->cmd->id != r->id) running = NULL;
+    log_refusal(s, running, r->error, usual ? cmd_error_text(r->error) : r->error_text, usual);
+}
+
 /* For clients that get no replies. */
 static enum cmd_close close_for(const struct cmd_result *r)
 {
@@ -170,6 +234,7 @@ void centrifuge_conn_reply(struct session *s, const struct cmd_result *r)
         centrifuge_conn_close(s, close_for(r));
         return;
     }
+    if (r->error != 0) log_error(s, r);
     if (is_long(r)) centrifuge_conn_flush(s);
     c->framing->codec->write_result(centrifuge_conn_buffer(s), r);
 }
@@ -216,6 +281,8 @@ void centrifuge_conn_end(struct session *s, uint16_t code, struct dun_slice reas
     DUN_ASSERT(reason.len < sizeof text);
     if (s->phase != SESSION_OPEN) return;
     memcpy(text, reason.data, reason.len);
+    if (running_of(s) != NULL || code == CMD_CLOSE_BAD_REQUEST)
+        log_refusal(s, running_of(s), code, text, true);
     struct cmd_push p = {.type = CMD_PUSH_DISCONNECT, .disconnect = {code, text}};
     if (f->codec->one_way || !centrifuge_framing_is_ws(f)) centrifuge_conn_push(s, &p);
     if (centrifuge_framing_is_ws(f)) {

@@ -65,6 +65,16 @@ static inline struct centrifuge_conn *centrifuge_conn(const struct session *s)
     return s->state;
 }
 
+/* While a command runs, hub->command points to this, so that the log can say what was refused. */
+struct centrifuge_running {
+    const struct session *session;
+    const struct cmd *cmd;
+    struct dun_slice user; /* whom a refused connect has named */
+};
+
+/* Returns an empty name for a command without a channel. */
+struct dun_slice centrifuge_channel_of(const struct cmd *c);
+
 /* identify() of struct protocol. */
 void centrifuge_conn_identify(const struct session *s, char id[HUB_CLIENT_ID_MAX],
                               struct hub_client *out);

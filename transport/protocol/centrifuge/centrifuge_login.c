@@ -82,6 +82,8 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
     centrifuge_backend_keep_emulated(s, &c->connect);
     enum login_result r = login_decide(s, &q, &grant);
     if (r != LOGIN_GRANTED) {
+        struct centrifuge_running *running = s->hub->command;
+        running->user = grant.claims.sub;
         defer_or_refuse(s, c, r);
         return;
     }

@@ -14,11 +14,23 @@
 
 enum { WAIT_S_DEFAULT = 25, WAIT_S_MAX = 30 /* deploy/nginx.conf waits for 35 */ };
 
-static bool refuse(struct session *s, int status, const char *text)
+/* @user and @channel are for the log, and @text is one line. */
+static bool refuse_for(struct session *s, struct dun_slice user, struct dun_slice channel,
+                       int status, const char *text)
 {
+    hub_log_refusal(s, &(struct hub_refusal){.request = "events",
+                                             .code = (unsigned)status,
+                                             .user = user,
+                                             .channel = channel,
+                                             .why = dun_slice(text, strcspn(text, "\n"))});
     proto_http_text(s, status, text,
                     status == 401 ? "WWW-Authenticate: Bearer realm=\"dunlin\"\r\n" : NULL);
     return false;
+}
+
+static bool refuse(struct session *s, int status, const char *text)
+{
+    return refuse_for(s, dun_slice("", 0), dun_slice("", 0), status, text);
 }
 
 /* ---- channels ---- */
@@ -46,7 +58,7 @@ static bool refuse_unknown_channel(struct session *s, struct dun_slice channel)
     char why[EXPLAIN_SIZE], text[EXPLAIN_SIZE + 32];
     (void)snprintf(text, sizeof text, "unknown channel: %s\n",
                    explain_unknown_channel(s->hub, channel, why));
-    return refuse(s, 404, text);
+    return refuse_for(s, dun_slice("", 0), channel, 404, text);
 }
 
 static bool add_channel(struct session *s, struct dun_slice channel, struct events_wanted *w)
@@ -154,14 +166,17 @@ static struct dun_slice token_of(const struct http_request *req, struct dun_buf 
 }
 
 static bool refuse_channel(struct session *s, const struct http_request *req,
-                           struct dun_slice channel, dun_err e)
+                           const struct login_grant *login)
 {
     char text[EXPLAIN_SIZE];
+    struct dun_slice user = login->claims.sub, channel = login->refused_channel;
+    dun_err e = login->channel_error;
     const char *why = explain_pattern_refusal(s->hub, channel, RIGHTS_SUBSCRIBE, e);
-    if (why == NULL) return refuse(s, 403, "permission denied\n");
+    if (why == NULL) return refuse_for(s, user, channel, 403, "permission denied\n");
     (void)snprintf(text, sizeof text, "%s%s\n", e == DUN_E_DENIED ? "permission denied: " : "",
                    why);
-    if (e != DUN_E_OVERLOADED) return refuse(s, e == DUN_E_DENIED ? 403 : 400, text);
+    if (e != DUN_E_OVERLOADED)
+        return refuse_for(s, user, channel, e == DUN_E_DENIED ? 403 : 400, text);
     proto_http_later(s, req, text);
     return false;
 }
@@ -185,8 +200,7 @@ static bool log_in(struct session *s, const struct http_request *req, struct dun
         return false;
     }
     proto_http_last(s); /* each try takes long; see token.c */
-    if (r == LOGIN_CHANNEL_REFUSED)
-        return refuse_channel(s, req, w->login.refused_channel, w->login.channel_error);
+    if (r == LOGIN_CHANNEL_REFUSED) return refuse_channel(s, req, &w->login);
     if (r != LOGIN_TOKEN_UNREADY)
         return refuse(s, 401, "a valid token is needed: ?token=... or Authorization: Bearer ...\n");
     proto_http_later(s, req, "this peer has no key for the token yet; try again\n");
