@@ -8,6 +8,7 @@
 //     two servers mix partitions differently. So there only one stream delivers at a time, and no message is dropped.
 import { Route } from './addresses.js';
 import { WayHome } from './home.js';
+import { STREAM_HANDLERS, STREAM_OPTIONS, warnOfMisspelt } from './options.js';
 import { Servers } from './servers.js';
 import { Watchdog, loneRule, wantedPing } from './silence.js';
 import { hasWildcard, isInTree, messageOf } from './trees.js';
@@ -284,5 +285,7 @@ class Stream {
 
 /** Subscribes to @channel at one of @servers, and at another one when that is lost. */
 export function events(servers, channel, handlers = {}, options = {}) {
+  warnOfMisspelt(handlers, STREAM_HANDLERS);
+  warnOfMisspelt(options, STREAM_OPTIONS);
   return new Stream(servers, channel, handlers, options);
 }

@@ -1,6 +1,7 @@
 // What an application imports. There is no import of the SDK here: the application passes its
 // class, so that this works with a bundler, with an import map and with neither.
 import { WayHome } from './home.js';
+import { CLIENT_OPTIONS, warnOfMisspelt } from './options.js';
 import { Positions } from './resume.js';
 import { Servers } from './servers.js';
 import { SLOW_SILENCE_MS, loneRule, wantedPing } from './silence.js';
@@ -46,6 +47,7 @@ function checkAtConnect(client, transports) {
 
 /** A `Centrifuge` client that goes to another server of @list when it loses one. */
 export function createClient(Centrifuge, list, given = {}) {
+  warnOfMisspelt(given, CLIENT_OPTIONS);
   const [servers, allOptions] = fromEndpoints(list, given);
   const { returnWithin, onGap, resume, pingInterval, recoverable = true, ...options } = allOptions;
   const transports = new Transports(options);

@@ -108,3 +108,16 @@ test('Protocol Buffers need no TextDecoder', (t) => {
   assert.equal(pingOf(Uint8Array.of(10, 42, 8, 50, 4, 10, 2, 0xc3, 0xa9, 56, 25)), 25);
   assert.equal(messageOf({ channel: 'a', data: Uint8Array.of(110, 117, 108, 108), tags: { deleted: 'true' } }).deleted, true);
 });
+
+test('a misspelt option is named in the console, and no option of the SDK is', (t) => {
+  const warned = [];
+  t.mock.method(console, 'warn', (text) => warned.push(/: (\S+) is ignored. Did you mean (\w+)/.exec(text).slice(1)));
+  const misspelt = { ongap: 'onGap', get_token: 'getToken', tokne: 'token', transport: 'transports', dtaa: 'data', pingIntervalMs: 'pingInterval' };
+  createClient(Centrifuge, 'wss://a.example', misspelt);
+  assert.deepEqual(warned.splice(0), Object.entries(misspelt));
+  for (const name of [...Object.keys(new Centrifuge('wss://a.example')._config), 'meta', 'getState', 'ofLaterSdk'])
+    createClient(Centrifuge, 'wss://a.example', { [name]: undefined });
+  const handlers = { onMessage() {}, errors: [], error() {} };
+  events('https://a.example', 'a', handlers, { eventsource: Wire, lastEventID: '' }).close();
+  assert.deepEqual(warned, [['onMessage', 'message'], ['lastEventID', 'lastEventId']]);
+});
