@@ -46,8 +46,9 @@ static bool is_named(struct dun_slice key, const char *name, bool any_case)
            strlen(name) == key.len && strncasecmp(name, (const char *)key.data, key.len) == 0;
 }
 
+/* *wrong is set only if a member cannot be read. */
 static dun_err read_object(struct dun_slice object, const struct json_field *fields, size_t count,
-                           bool any_case, struct dun_buf *scratch, void *out)
+                           bool any_case, struct dun_buf *scratch, void *out, size_t *wrong)
 {
     struct json_iter it;
     struct json_member m;
@@ -59,7 +60,9 @@ static dun_err read_object(struct dun_slice object, const struct json_field *fie
             i++;
         if (i == count || (m.type == JSON_NULL && fields[i].kind != JSON_FIELD_RAW)) continue;
         e = read_field(&fields[i], &m, scratch, (char *)out + fields[i].at);
-        if (e != DUN_OK) return e;
+        if (e == DUN_OK) continue;
+        *wrong = i;
+        return e;
     }
     return DUN_OK;
 }
@@ -67,13 +70,22 @@ static dun_err read_object(struct dun_slice object, const struct json_field *fie
 dun_err json_obj_read(struct dun_slice object, const struct json_field *fields, size_t count,
                       struct dun_buf *scratch, void *out)
 {
-    return read_object(object, fields, count, false, scratch, out);
+    return read_object(object, fields, count, false, scratch, out, &(size_t){0});
 }
 
 dun_err json_obj_read_any_case(struct dun_slice object, const struct json_field *fields,
                                size_t count, struct dun_buf *scratch, void *out)
 {
-    return read_object(object, fields, count, true, scratch, out);
+    return read_object(object, fields, count, true, scratch, out, &(size_t){0});
+}
+
+size_t json_obj_wrong_field(struct dun_slice object, const struct json_field *fields, size_t count,
+                            struct dun_buf *scratch, void *out)
+{
+    size_t wrong = count;
+    dun_err e = read_object(object, fields, count, true, scratch, out, &wrong);
+    DUN_ASSERT(e != DUN_OK && wrong < count);
+    return wrong;
 }
 
 struct json_obj json_obj_begin(struct dun_buf *b)

@@ -39,6 +39,9 @@ DUN_MUST_USE dun_err json_obj_read(struct dun_slice object, const struct json_fi
 DUN_MUST_USE dun_err json_obj_read_any_case(struct dun_slice object,
                                             const struct json_field *fields, size_t count,
                                             struct dun_buf *scratch, void *out);
+/* After json_obj_read_any_case() has failed on an object: the index of the field that it could not read. */
+size_t json_obj_wrong_field(struct dun_slice object, const struct json_field *fields, size_t count,
+                            struct dun_buf *scratch, void *out);
 
 /* ---- writing ---- */
 

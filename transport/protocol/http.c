@@ -13,6 +13,8 @@
 #include "transport/codec/forwarded.h"
 #include "transport/codec/sse.h"
 
+#include <stdio.h>
+
 enum {
     ANSWER_S = 60,            /* for the cluster; its own deadlines come long before */
     STUCK_MAX = 3,            /* heartbeats; about as long as a WebSocket client has for its pong */
@@ -439,6 +441,19 @@ static void set_limits(struct session *s, struct dun_slice bytes)
         r->head_max = SSE_HEAD_MAX;
 }
 
+/* Refuses the request in @bytes with the status that the reader has set. */
+static void refuse_unreadable(struct session *s, struct dun_slice bytes)
+{
+    const struct http_reader *r = &http_of(s)->reader;
+    char text[160];
+    (void)snprintf(text, sizeof text, "%s: the body may have %u bytes%s\n", http_reason(413),
+                   r->chunked_max != 0 ? r->chunked_max : r->body_max,
+                   begins_with(s, bytes, "POST ", "/api")
+                       ? "; split a batch, or raise store.max_message_size for a large message"
+                       : "");
+    refuse_unread(s, bytes, r->status, r->status == 413 ? text : http_reason(r->status));
+}
+
 /* Gives the next bytes of a streamed body to its handler. Returns how many. */
 static size_t pass_body(struct session *s, struct dun_slice bytes)
 {
@@ -493,8 +508,7 @@ size_t proto_http_input(struct session *s, uint8_t *data, size_t len, proto_http
             continue;
         }
         if (e != DUN_OK) {
-            int status = http->reader.status;
-            refuse_unread(s, dun_slice(data + used, len - used), status, http_reason(status));
+            refuse_unreadable(s, dun_slice(data + used, len - used));
             break;
         }
         used += n;

@@ -16,6 +16,10 @@ const RESPONSE_BYTES_MAX = 64 << 20;
 /** @param {URL} url */
 export const hostOf = (url) => url.hostname.replace(/^\[|\]$/g, '');
 
+/** OpenSSL has these words for a reply that is not TLS. @param {Error} error */
+const describe = ({ message }) =>
+  /wrong version number|packet length too long/.test(message) ? 'this port does not speak TLS; write http://, or set client.tls.cert at the peer' : message.trim();
+
 export class Peer {
   rank = Math.random(); // Each process prefers another peer, which spreads the load.
   failedAt = 0; // This is 0 while the peer works.
@@ -56,7 +60,7 @@ export class Peer {
       request.destroy();
     };
     const timer = setTimeout(abort, Math.max(ms, 1), 'no reply in time');
-    request.on('error', (error) => abort(error.message.trim()));
+    request.on('error', (error) => abort(describe(error)));
     request.on('socket', (socket) => {
       if (socket.connecting) socket.once(this.#module === https ? 'secureConnect' : 'connect', () => (sent = true));
       else sent = true;

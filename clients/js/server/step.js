@@ -7,12 +7,13 @@ const DENIED = 103;
 const OVERLOADED = 111;
 const OUTCOME_UNKNOWN = 1000;
 const HALTED = 1001;
+const NOT_READY = 'the peer is not ready, perhaps for lack of a majority; /readyz at its admin port says why';
 /** @type {Record<number, string>} */
 const ADVICE = {
   401: 'check apiKey',
   403: 'access is denied; peers with api.client_ca need a client certificate in tls',
   404: "check the method, and the server's port and path; a proxy must pass that path too",
-  413: 'the request is too large',
+  413: 'the request is too large; a peer takes 1 MiB unless store.max_message_size needs more, and a proxy may take less',
 };
 
 /** @typedef {import('./group.js').Item} Item */
@@ -39,8 +40,8 @@ function parseJson(text) {
 function httpFailure(status, text) {
   // A proxy's 503 can follow a request that it has forwarded.
   if (status === 503 && parseJson(text)?.error?.code === UNAVAILABLE)
-    return { reason: 'the peer is not ready', temporary: true, code: UNAVAILABLE, status };
-  const advice = ADVICE[status] ?? /^Bad Request: (.{1,200})/.exec(text)?.[1] ?? 'this is no reply of the server API';
+    return { reason: NOT_READY, temporary: true, code: UNAVAILABLE, status };
+  const advice = ADVICE[status] ?? /^(?:Bad Request: |(?=this port speaks TLS))(.{1,200})/.exec(text)?.[1] ?? 'this is no reply of the server API';
   const unknown = status < 300 || status >= 500;
   return { reason: `HTTP ${status}: ${advice}`, temporary: unknown || status === 408 || status === 429, unknown, status };
 }

@@ -113,6 +113,13 @@ def is_usable(sock: socket.socket) -> bool:
     return False
 
 
+def describe(error: OSError) -> str:
+    # OpenSSL has these names for a reply that is not TLS.
+    if getattr(error, "reason", None) in ("WRONG_VERSION_NUMBER", "PACKET_LENGTH_TOO_LONG"):
+        return "this port does not speak TLS; write http://, or set client.tls.cert at the peer"
+    return f"{type(error).__name__}: {error}"
+
+
 class Peer:
     def __init__(self, url: Url, address: str, tls: ssl.SSLContext | None) -> None:
         self.label = url.authority + ("" if url.host == address else f" ({address})")
@@ -170,7 +177,7 @@ class Peer:
         except GivenUpError as error:
             exchange.reason = str(error)
         except OSError as error:
-            exchange.reason = f"{type(error).__name__}: {error}"
+            exchange.reason = describe(error)
             exchange.untrusted = isinstance(error, ssl.SSLCertVerificationError)
         except (HTTPException, ValueError):  # A parser's error is not quoted, as it repeats its input.
             exchange.reason = "the connection ended without a valid reply"

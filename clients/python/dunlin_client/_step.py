@@ -15,11 +15,13 @@ DENIED = 103
 OVERLOADED = 111
 OUTCOME_UNKNOWN = 1000
 HALTED = 1001
+NOT_READY = "the peer is not ready, perhaps for lack of a majority; /readyz at its admin port says why"
 ADVICE = {
     401: "check api_key",
     403: "access is denied; peers with api.client_ca need a client certificate in tls",
     404: "check the method, and the server's port and path; a proxy must pass that path too",
-    413: "the request is too large",
+    413: "the request is too large; a peer takes 1 MiB unless store.max_message_size needs more, "
+    "and a proxy may take less",
 }
 PARTIAL = Failure("a peer that may have clients did not reply", temporary=True, unknown=True, partial=True)
 
@@ -41,8 +43,8 @@ def http_failure(status: int, text: str) -> Failure:
     """Quotes only the peer's own text, because a proxy's error page may repeat the API key."""
     # A proxy's 503 can follow a request that it has forwarded.
     if status == 503 and member(parse_json(text), "error", "code") == UNAVAILABLE:
-        return Failure("the peer is not ready", temporary=True, code=UNAVAILABLE, status=status)
-    quoted = re.match("Bad Request: (.{1,200})", text)
+        return Failure(NOT_READY, temporary=True, code=UNAVAILABLE, status=status)
+    quoted = re.match("(?:Bad Request: |(?=this port speaks TLS))(.{1,200})", text)
     advice = ADVICE.get(status, quoted[1] if quoted else "this is no reply of the server API")
     unknown = status < 300 or status >= 500
     return Failure(f"HTTP {status}: {advice}", unknown or status in (408, 429), unknown, status=status)

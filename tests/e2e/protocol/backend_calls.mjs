@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { decodeJwt, decodeProtectedHeader } from 'jose';
 import { startBackend } from '../lib/backend.mjs';
 import { KEY, PYTHON, PYTHON_ENV, eachLibrary, inCheckout, setAddresses } from '../lib/backend_libraries.mjs';
+import { request } from '../lib/http.mjs';
 import { newKeyPair } from '../lib/keys.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -107,6 +108,22 @@ story('mistakes are named, and secrets are not', () =>
     assert.ok(result.replies[0] === null && result.replies[1].publish.offset > 0);
   }));
 
+story('an error names the field, the limit or the scheme', async () => {
+  await eachLibrary(async ({ create }) => {
+    const api = await create(peer.url);
+    await assert.rejects(api('publish', ['a', 1], { skip_history: 'yes' }), { status: 400, message: /skip_history has the wrong type; it must be true or false/ });
+    await assert.rejects(api('history', ['a'], { limit: '9' }), { status: 400, message: /limit has the wrong type; it must be an integer/ });
+    await assert.rejects(api('publish', ['a', 'x'.repeat(1 << 20)]), { status: 413, message: /too large.*1 MiB.*store\.max_message_size/ });
+    const plain = await create(`https://${peer.clientAddr}`, { timeout: 300 });
+    await until('the error names the scheme', 20_000, () => plain('info').catch(({ message }) => /does not speak TLS; write http:/.test(message)));
+  });
+  const post = (method, body, more) => request(`${peer.url}/api/${method}`, { method: 'POST', headers: { 'X-API-Key': KEY, ...more }, body });
+  const { replies } = (await post('batch', '{"commands":[{"publish":{"data":1,"Channel":7}}]}')).json();
+  assert.match(replies[0].error.detail, /^channel has the wrong type; it must be a string/);
+  const large = await post('publish', '', { 'Content-Length': 2 << 20 });
+  assert.match(`${large.status} ${large.text}`, /^413 .* 1048576 bytes.*store\.max_message_size/);
+});
+
 story('one name with dead addresses, a private CA and a client certificate', async () => {
   const [server, client] = ['peers', 'backend'].map((name) => makeCertificate(dir, name, { names: [`DNS:${name}.test`] }));
   const secure = await startCluster({ peers: 1, tls: server, config: `api: {key: ${KEY}, client_ca: ${client.cert}}` });
@@ -116,6 +133,7 @@ story('one name with dead addresses, a private CA and a client certificate', asy
     const publish = async (host, tls) => (await create(`https://${host}:${secure.peers[0].ports.client}`, { tls }))('publish', ['a', 1]);
     const refused = { outcome: 'refused', message: /certificate/ };
     await publish('peers.test', { ca: server.cert, ...client });
+    await assert.rejects((await create(`http://${secure.peers[0].clientAddr}`))('info'), { message: /speaks TLS: write https:/ });
     await assert.rejects(publish('peers.test', { ca: server.cert }), refused);
     for (const host of ['other.test', '127.0.0.1']) await assert.rejects(publish(host, { ca: server.cert, ...client }), refused);
   });

@@ -110,6 +110,16 @@ story('a call ends at its deadline, and is unknown only if it was sent', () =>
     await assert.rejects(silent('rpc', ['charge', {}]), { outcome: 'refused' });
   }));
 
+story('the error of a peer that is not ready says where to look', () =>
+  eachLibrary(async ({ create }) => {
+    const proxy = await faultyProxy([peers[0]]);
+    const api = await create(proxy.urls, { timeout: 300 });
+    await until('the error names /readyz', 20_000, async () => {
+      proxy.faults = Array(100).fill(withStatus(503, refusal(100)));
+      return /the peer is not ready.*majority.*\/readyz/.test((await failureOf(api('info'))).message);
+    });
+  }));
+
 story("a partial result explains a failure better than a dead peer's silence", () =>
   eachLibrary(async ({ create }) => {
     const proxy = await faultyProxy([peers[0]]);

@@ -26,36 +26,47 @@ struct body { /* every member that some method knows */
 
 #define AT(member) offsetof(struct body, member)
 
-static const struct json_field fields[] = {
-    {"channel", JSON_FIELD_TEXT, AT(channel)},
-    {"data", JSON_FIELD_RAW, AT(data)},
-    {"b64data", JSON_FIELD_TEXT, AT(b64data)},
-    {"tags", JSON_FIELD_OBJECT, AT(tags)},
-    {"idempotency_key", JSON_FIELD_TEXT, AT(key)},
-    {"channels", JSON_FIELD_ARRAY, AT(channels)},
-    {"skip_history", JSON_FIELD_BOOL, AT(skip_history)},
-    {"version", JSON_FIELD_RAW, AT(version)},
-    {"version_epoch", JSON_FIELD_RAW, AT(version_epoch)},
-    {"retain", JSON_FIELD_RAW, AT(retain)},
-    {"limit", JSON_FIELD_I32, AT(limit)},
-    {"reverse", JSON_FIELD_BOOL, AT(reverse)},
-    {"since", JSON_FIELD_OBJECT, AT(since)},
-    {"name", JSON_FIELD_TEXT, AT(name)},
-    {"user", JSON_FIELD_TEXT, AT(user)},
-    {"client", JSON_FIELD_TEXT, AT(client)},
-    {"session", JSON_FIELD_TEXT, AT(session)},
-    {"whitelist", JSON_FIELD_ARRAY, AT(whitelist)},
-    {"disconnect", JSON_FIELD_OBJECT, AT(disconnect)},
-    {"expired", JSON_FIELD_BOOL, AT(expired)},
-    {"pattern", JSON_FIELD_TEXT, AT(pattern)},
-    {"client_id", JSON_FIELD_RAW, AT(client_id)}, /* only a search checks its type */
-    {"method", JSON_FIELD_TEXT, AT(method)},
-    {"params", JSON_FIELD_RAW, AT(params)},
-    {"commands", JSON_FIELD_ARRAY, AT(commands)},
-    {"pipeline", JSON_FIELD_BOOL, AT(pipeline)},
-    {"parallel", JSON_FIELD_RAW, AT(parallel)},
-    {"halt", JSON_FIELD_RAW, AT(halt)},
-};
+#define BODY_FIELDS(X)                                                 \
+    X("channel", TEXT, channel)                                        \
+    X("data", RAW, data)                                               \
+    X("b64data", TEXT, b64data)                                        \
+    X("tags", OBJECT, tags)                                            \
+    X("idempotency_key", TEXT, key)                                    \
+    X("channels", ARRAY, channels)                                     \
+    X("skip_history", BOOL, skip_history)                              \
+    X("version", RAW, version)                                         \
+    X("version_epoch", RAW, version_epoch)                             \
+    X("retain", RAW, retain)                                           \
+    X("limit", I32, limit)                                             \
+    X("reverse", BOOL, reverse)                                        \
+    X("since", OBJECT, since)                                          \
+    X("name", TEXT, name)                                              \
+    X("user", TEXT, user)                                              \
+    X("client", TEXT, client)                                          \
+    X("session", TEXT, session)                                        \
+    X("whitelist", ARRAY, whitelist)                                   \
+    X("disconnect", OBJECT, disconnect)                                \
+    X("expired", BOOL, expired)                                        \
+    X("pattern", TEXT, pattern)                                        \
+    X("client_id", RAW, client_id) /* only a search checks its type */ \
+    X("method", TEXT, method)                                          \
+    X("params", RAW, params)                                           \
+    X("commands", ARRAY, commands)                                     \
+    X("pipeline", BOOL, pipeline)                                      \
+    X("parallel", RAW, parallel)                                       \
+    X("halt", RAW, halt)
+
+#define FIELD(name, kind, member) {name, JSON_FIELD_##kind, AT(member)},
+static const struct json_field fields[] = {BODY_FIELDS(FIELD)};
+
+#define WANTED_TEXT "a string, without U+0000 or half a surrogate pair"
+#define WANTED_RAW "JSON"
+#define WANTED_OBJECT "an object"
+#define WANTED_ARRAY "an array"
+#define WANTED_BOOL "true or false"
+#define WANTED_I32 "an integer of 32 bits"
+#define WRONG_TYPE(name, kind, member) name " has the wrong type; it must be " WANTED_##kind,
+static const char *const wrong_types[] = {BODY_FIELDS(WRONG_TYPE)};
 
 static const struct json_field disconnect_fields[] = {
     {"code", JSON_FIELD_U64, AT(code)},
@@ -102,7 +113,8 @@ static dun_err read_body(struct dun_slice text, struct dun_buf *scratch, struct 
     if (e != DUN_OK) return no_object(why, text);
     dun_buf_reserve(scratch, text.len); /* no slice below moves any more */
     if (json_obj_read_any_case(text, fields, DUN_COUNT(fields), scratch, out) != DUN_OK) {
-        return unreadable(why, "a member of the body has the wrong type");
+        size_t wrong = json_obj_wrong_field(text, fields, DUN_COUNT(fields), scratch, out);
+        return unreadable(why, wrong_types[wrong]);
     }
     if (out->since.len > 0 &&
         json_obj_read_any_case(out->since, since_fields, DUN_COUNT(since_fields), scratch, out) !=

@@ -88,7 +88,8 @@ void api_call_unavailable(struct session *s, const char *detail)
 
 void api_call_unready(struct session *s)
 {
-    api_call_unavailable(s, "refused: this peer is not ready; ask another one");
+    api_call_unavailable(s, "refused: this peer is not ready; ask another one. It may lack a "
+                            "majority of the voters; /readyz at its admin port says why");
 }
 
 bool api_call_halts(struct session *s, struct api_lane *lane)
