@@ -449,6 +449,20 @@ static const char *top_like(const char *name, char out[KEY_TEXT_MAX])
     return NULL;
 }
 
+/* These are the keys in the manual's table, except those that Dunlin has too. */
+static bool is_of_mosquitto(const char *name)
+{
+    static const char keys[] =
+        "listener protocol certfile keyfile cafile crlfile use_identity_as_username "
+        "allow_anonymous per_listener_settings plugin persistence persistence_location "
+        "persistent_client_expiration max_queued_messages memory_limit max_inflight_messages "
+        "max_packet_size message_size_limit max_connections connection_messages sys_interval "
+        "connection";
+    for (struct dun_slice rest = dun_slice_str(keys); rest.len != 0;)
+        if (dun_slice_is(dun_slice_take(&rest, ' '), name)) return true;
+    return false;
+}
+
 static void unknown_key(const struct file *f, const char *section, const char *name,
                         struct config_source at)
 {
@@ -461,6 +475,14 @@ static void unknown_key(const struct file *f, const char *section, const char *n
     char whole[KEY_TEXT_MAX], top[KEY_TEXT_MAX];
     snprintf(whole, sizeof whole, "%s%s%s", section, section[0] != '\0' ? "." : "", name);
     const char *meant = config_key_like(whole), *dot;
+    /* A similar key of another section would mislead, such as backend.ca_file for cafile. */
+    if ((meant == NULL || section[0] == '\0') && is_of_mosquitto(name)) {
+        config_fault(f->c, &at,
+                     "unknown key \"%s\"; if it is from mosquitto.conf, see what replaces it in "
+                     "docs/build/mqtt.md#coming-from-mosquitto",
+                     name);
+        return;
+    }
     if (meant == NULL) meant = config_key_like(name);
     if (meant == NULL && section[0] == '\0') meant = top_like(name, top);
     if (meant == NULL && config_option_like(name) != NULL)
