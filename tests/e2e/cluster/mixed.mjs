@@ -131,7 +131,9 @@ story('cluster upgrade at a new edge does not take an old voter\'s word that it 
   await cluster.start(60_000);
   const refused = await tool(cluster.edges, 'cluster', 'upgrade');
   assert.match(`${refused.status} ${refused.stderr}`, /^1 .*n\d runs an older release/);
-  assert.match((await succeeds(cluster.peers, 'cluster', 'upgrade')).stdout, /concerns only the upgrade to that release/);
+  const { stdout, stderr } = await succeeds(cluster.peers, 'cluster', 'upgrade');
+  assert.match(stdout, /concerns only the upgrade to that release/);
+  assert.match(stderr, /not at this release's format level 3: \S+ runs an older release, which does not know it\./);
 });
 
 storyWithEach('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async (old) => {
@@ -214,7 +216,13 @@ story('a cluster that the previous release left at format level 1 stays there, s
 
   // The previous release knows level 2, so its peer can still ask for that one.
   assert.match((await tool(all.slice(1), 'cluster', 'upgrade')).stderr, /n1 runs an older release/);
-  assert.match((await succeeds([n1], 'cluster', 'upgrade')).stdout, /concerns only the upgrade to that release/);
+  // The first call raises the level to 2, and the others find that done.
+  for (const flags of [[], [], ['--json']]) {
+    const { stdout, stderr } = await succeeds([n1], 'cluster', 'upgrade', ...flags);
+    if (flags.length === 0) assert.match(stdout, /concerns only the upgrade to that release/);
+    assert.doesNotMatch(stdout, /is upgraded/);
+    assert.match(stderr, /not at this release's format level 3: .* knows only level 2\. Restart all peers/);
+  }
   for (const peer of all) await until(`${peer.name} has level 2`, 20_000, async () => (await peer.status()).cluster.format_level === 2);
   await load.goesOn();
   await load.finish();
