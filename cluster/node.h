@@ -347,6 +347,10 @@ struct dun_slice node_meta_client_addr(struct dun_slice meta);
 uint64_t node_meta_namespaces(struct dun_slice meta);
 /* Its node_config.zone; "" when it has none. Borrowed. */
 struct dun_slice node_meta_zone(struct dun_slice meta);
+/* Its release, such as "0.4.0", or "unknown". Borrowed. */
+struct dun_slice node_meta_version(struct dun_slice meta);
+/* The newest format level that it knows; FORMAT_LEVEL_NONE if it does not say. */
+uint32_t node_meta_level_max(struct dun_slice meta);
 
 bool node_meta_replicates(struct dun_slice meta); /* it holds the groups of a cluster */
 bool node_meta_is_edge(struct dun_slice meta);    /* as its edge_status.cached */

@@ -4,6 +4,7 @@
 #include "cluster/peers/meta.h"
 
 #include "base/assert.h"
+#include "base/name.h"
 #include "cluster/credentials.h"
 
 #include <stdio.h>
@@ -180,6 +181,19 @@ struct dun_slice node_meta_zone(struct dun_slice meta)
 {
     struct meta m;
     return meta_read(meta, &m) ? m.zone_name : dun_slice("", 0);
+}
+
+struct dun_slice node_meta_version(struct dun_slice meta)
+{
+    struct meta m;
+    if (!meta_read(meta, &m) || !dun_name_ok(m.version)) return dun_slice_str("unknown");
+    return dun_slice_take(&m.version, '+'); /* the commit follows */
+}
+
+uint32_t node_meta_level_max(struct dun_slice meta)
+{
+    struct meta m;
+    return meta_read(meta, &m) ? m.state.level_max : FORMAT_LEVEL_NONE;
 }
 
 bool node_meta_replicates(struct dun_slice meta)

@@ -73,6 +73,7 @@ static struct dun_slice version_of(struct dun_slice report)
 static const char *state_of(const struct peer_facts *p)
 {
     if (field(p->json, "missing").len > 0) return "MISSING";
+    if (p->old_release.len > 0) return "NOT READY";
     if (p->report.json.len == 0 && !p->ready.is_present) return "SILENT";
     /* An edge knows of other edges only by gossip. */
     const char *state = report_state(p->report.json.len > 0 ? p->report.json : p->json);
@@ -126,7 +127,7 @@ static void print_table(const struct ask *a)
         cell(p->name, width);
         printf("%-9s  ", state_of(p));
         cell(role_of(p->json), role_width);
-        cell(version_of(report), 7);
+        cell(p->old_release.len > 0 ? p->old_release : version_of(report), 7);
         cell_uptime(report, 7);
         cell(field(report, "clients"), 7);
         cell(field(report, "groups_primary"), 5);

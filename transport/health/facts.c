@@ -10,9 +10,11 @@
 #define PEER(member) FIELD_ROW(struct peer_facts, member)
 
 static const struct field_row peer_rows[] = {
-    PEER(name),  PEER(role),       PEER(state),
-    PEER(zone),  PEER(namespaces), PEER(missing),
-    PEER(ready), PEER(drained),    FIELD_JSON_ROW(struct peer_facts, report)};
+    PEER(name),        PEER(role),
+    PEER(state),       PEER(zone),
+    PEER(namespaces),  PEER(missing),
+    PEER(ready),       PEER(drained),
+    PEER(old_release), FIELD_JSON_ROW(struct peer_facts, report)};
 
 struct document {
     struct dun_slice name, voters, others, cluster, loading;

@@ -14,7 +14,8 @@ struct peer_facts {
     bool is_other; /* as finding.of_other */
     /* From the membership. `missing` says why the peer that wrote the document misses this voter. */
     struct dun_slice json, name, role, state, zone, namespaces, missing;
-    struct optional_bool ready; /* for these two, the report's word replaces that of the gossip */
+    struct dun_slice old_release; /* its version, if too old for the cluster's format level */
+    struct optional_bool ready;   /* for these two, the report's word replaces that of the gossip */
     bool drained;
     struct peer_report report;
 };

@@ -32,6 +32,17 @@ static struct dun_slice reason_after_code(const struct peer_facts *p)
                    : p->report.reason;
 }
 
+static void judge_release(const struct facts *f, const struct peer_facts *p, struct findings *all)
+{
+    if (p->old_release.len == 0 || p->missing.len > 0) return; /* a missing voter has its cause */
+    struct finding *found = facts_note(
+        all, p->is_edge ? FINDING_EDGE_NOT_READY : FINDING_NOT_READY, p,
+        "%.*s runs the older release %.*s, which does not know the cluster's format level %" PRIu64,
+        TEXT(p->name), TEXT(p->old_release), field_u64(f->cluster, "format_level"));
+    if (found != NULL)
+        dun_buf_str(&found->remedy, "install the release of the other peers on it, and restart it");
+}
+
 static void judge_readiness(const struct peer_facts *p, struct health *v)
 {
     if (p->is_ready && p->report.credentials_differ)
@@ -39,7 +50,7 @@ static void judge_readiness(const struct peer_facts *p, struct health *v)
                    "%.*s is ready, but refuses tokens or API keys that most voters accept",
                    TEXT(p->name));
     if (p->is_ready || !p->ready.is_present) return;
-    if (p->is_stopping) return; /* see judge_stop() */
+    if (p->is_stopping || p->old_release.len > 0) return; /* see judge_stop(), judge_release() */
     if (dun_slice_is(p->report.code, "other_cluster") && p->report.other_cluster.json.len > 0)
         return; /* see judge_identity() */
     struct finding *found =
@@ -536,6 +547,7 @@ void judge_peers(const struct facts *f, struct health *v)
         v->edges += p->is_edge;
         v->edges_ready += p->is_edge && p->is_ready;
         if (p->is_other && f->from_voter.len > 0) continue; /* the voter has judged it */
+        judge_release(f, p, &v->findings);
         judge_readiness(p, v);
         judge_stop(f, p, &v->findings);
         judge_drain(p, &v->findings);

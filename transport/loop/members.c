@@ -23,6 +23,8 @@ static void describe(const struct swim_member *m, const struct voter_names *vote
     copy_text(out->client_addr, sizeof out->client_addr, node_meta_client_addr(m->meta));
     copy_text(out->gossip_addr, sizeof out->gossip_addr, dun_slice_str(m->addr));
     copy_text(out->zone, sizeof out->zone, node_meta_zone(m->meta));
+    copy_text(out->version, sizeof out->version, node_meta_version(m->meta));
+    out->level_max = node_meta_level_max(m->meta);
     out->state = m->state;
     out->voter = voter_names_has(voters, m->name);
     out->edge = !out->voter && node_meta_is_edge(m->meta);

@@ -8,6 +8,8 @@ struct hub_member {
     char name[DUN_NAME_MAX + 1];
     char client_addr[DUN_ADDR_MAX + 1], gossip_addr[DUN_ADDR_MAX + 1];
     char zone[DUN_ZONE_MAX + 1];
+    char version[DUN_NAME_MAX + 1];
+    uint32_t level_max; /* see node_meta_level_max() */
     enum swim_state state;
     bool voter, learner, edge; /* at most one; none: it serves no clients of this cluster */
     bool ready;                /* false also if it does not say */

@@ -199,6 +199,14 @@ storyWithEach('cluster upgrade raises the format level under load once no old pe
   });
   await n2.logged(/ version_mismatch peer=e1 .*cannot read the formats/, 20_000);
   assert.equal((await e1.readyz()).status, 503);
+  // The report of e1's previous boot is still fresh when the gossip first shows the new one.
+  const { boot } = (await e1.readyz()).json();
+  const shown = await until('n2 shows that e1 is too old', 20_000, async () =>
+    (await n2.status()).others.find(({ name, old_release: version }) => name === 'e1' && version === old.version));
+  assert.equal(shown.report?.boot ?? boot, boot);
+  const { stdout } = await tool([n2], 'status');
+  assert.match(stdout, new RegExp(`^e1 +NOT READY +edge +${old.version} `, 'm'));
+  assert.match(stdout, new RegExp(`e1 runs the older release ${old.version}, which does not know the cluster's format level 3; install`));
   assert.match((await tool([n2], 'status')).stdout, /n1 runs an incompatible version; install the release of the other/);
 });
 

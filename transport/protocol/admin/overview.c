@@ -52,7 +52,7 @@ static void add_member(struct overview *o, const struct hub *h, const struct hub
     if (strcmp(m->name, h->options->name) == 0)
         status_write_report(h, st, &o->reports);
     else if (p->live)
-        h->ops.report(h->ops.ctx, m->name, &o->reports);
+        status_append_report(h, m, &o->reports);
     p->report_len = o->reports.len - p->report_at;
     if (p->report_len > 0)
         overview_read_report(p, dun_slice(o->reports.data + p->report_at, p->report_len));

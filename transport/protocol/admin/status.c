@@ -271,6 +271,15 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_end(&o);
 }
 
+void status_append_report(const struct hub *h, const struct hub_member *m, struct dun_buf *b)
+{
+    size_t begin = b->len;
+    h->ops.report(h->ops.ctx, m->name, b);
+    if (b->len == begin) return;
+    uint64_t boot = field_u64(dun_slice(b->data + begin, b->len - begin), "boot");
+    if (boot != 0 && boot < m->boot) b->len = begin;
+}
+
 struct voter {
     const char *name, *missing;      /* NULL: it is not */
     const struct hub_member *member; /* NULL: no peer of this name was ever heard of */
@@ -341,7 +350,7 @@ static bool write_voter(const struct hub *h, const struct hub_status *st, const 
     if (strcmp(v->name, h->options->name) == 0)
         status_write_report(h, st, &said);
     else if (lives)
-        h->ops.report(h->ops.ctx, v->name, &said);
+        status_append_report(h, v->member, &said);
     struct dun_slice report = dun_buf_view(&said);
     json_obj_text_always(&o, "name", dun_slice_str(v->name));
     json_obj_text_always(
@@ -360,6 +369,10 @@ static bool write_voter(const struct hub *h, const struct hub_status *st, const 
         json_obj_text(&o, "client", dun_slice_str(v->member->client_addr));
         json_obj_text(&o, "gossip", dun_slice_str(v->member->gossip_addr));
     }
+    /* The cluster drops the reports of such a peer, so only the gossip tells of its release. */
+    if (lives && v->member->level_max != FORMAT_LEVEL_NONE &&
+        v->member->level_max < st->node.change.level)
+        json_obj_str(&o, "old_release", v->member->version);
     if (lives && v->member->namespaces != 0) {
         char hash[sizeof "0123456789abcdef"];
         (void)snprintf(hash, sizeof hash, "%016" PRIx64, v->member->namespaces);

@@ -19,6 +19,8 @@ enum { STATUS_REPORT_MAX = 4096 /* bytes; other peers ignore a longer report */ 
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
 /* What this peer says of itself, for the others; see loop/report/reports.h. */
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
+/* Appends the last report of @m, unless that is from a boot before the one in the gossip. */
+void status_append_report(const struct hub *h, const struct hub_member *m, struct dun_buf *b);
 /* The verdict that status_write() would include. The caller ends it with health_deinit(). */
 void status_judge(const struct hub *h, const struct hub_status *st, struct health *out);
 /* What a voter's report says of the edges: which are dead, and the findings of @v about the rest. */

@@ -134,6 +134,7 @@ static void voters_and_their_changes(void **state)
          .members = {"", DEAD, DEAD}},
         {"not_ready", .all = ",'voters_wanted':3,'of_edges':{'unserved_s':30}",
          .others = EDGE("'ready':false,'code':'seat_open'")},
+        {"not_ready", .others = "{'name':'n4','role':'learner','old_release':'0.4.0'}"},
         {"two_clusters", .n3 = ",'two_clusters':'x'"},
         {"changing", .cluster = "'changing':true"},
         {"changing", .cluster = "'change':{'to':['n1'],'stalled_ms':19999}"},
