@@ -63,9 +63,9 @@ struct json_iter report_routes(const struct peer_report *r)
 bool report_next_route(struct json_iter *it, struct route_report *out)
 {
 #define ROUTE(member) FIELD_ROW(struct route_report, member)
-    static const struct field_row rows[] = {ROUTE(name),       ROUTE(way),       ROUTE(why),
-                                            ROUTE(holds),      ROUTE(lag),       ROUTE(losses),
-                                            ROUTE(loss_age_s), ROUTE(stalled_s), ROUTE(lasts_s)};
+    static const struct field_row rows[] = {
+        ROUTE(name),   ROUTE(way),        ROUTE(why),       ROUTE(holds),   ROUTE(lag),
+        ROUTE(losses), ROUTE(loss_age_s), ROUTE(stalled_s), ROUTE(lasts_s), ROUTE(cause)};
     struct json_member m;
     if (!json_next_item(it, &m)) return false;
     *out = (struct route_report){0};

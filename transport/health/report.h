@@ -83,7 +83,7 @@ struct peer_report {
 struct route_report {
     struct dun_slice name, way, why;
     bool holds;
-    uint64_t lag, losses, loss_age_s, stalled_s, lasts_s;
+    uint64_t lag, losses, loss_age_s, stalled_s, lasts_s, cause;
 };
 
 /* @json is valid, or empty if the peer is silent. */

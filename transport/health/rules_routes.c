@@ -1,5 +1,6 @@
 /* transport/health/rules_routes.c: the routes between MQTT and Kafka.
- * A peer has each finding only once, so that describes one route, and names the others. */
+ * A peer has each finding only once, so that describes one route, and names the others.
+ * Stalled routes are grouped by their cause. */
 #include "transport/health/rules.h"
 
 #include <inttypes.h>
@@ -16,13 +17,40 @@ static bool has_lost(const struct route_report *r)
     return r->losses != 0 && r->loss_age_s < LOSS_RECENT_S;
 }
 
-static void append_others(struct finding *found, const struct peer_facts *p, struct dun_slice named,
-                          bool (*is_alike)(const struct route_report *r))
+static bool shares_cause(const struct route_report *r, const struct route_report *named)
+{
+    return is_stalled(r) && r->cause == named->cause;
+}
+
+static bool shares_loss(const struct route_report *r, const struct route_report *named)
+{
+    (void)named;
+    return has_lost(r);
+}
+
+/* A report explains only its first stalls, so if any route of a cause has the text, the first has. */
+static struct route_report first_of_cause(const struct peer_facts *p,
+                                          const struct route_report *named)
+{
+    struct route_report r;
+    for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);)
+        if (shares_cause(&r, named)) return r;
+    return *named;
+}
+
+static void append_why(struct finding *found, struct dun_slice why)
+{
+    if (why.len != 0) dun_buf_printf(&found->reason, ": %.*s", TEXT(why));
+}
+
+static void
+append_others(struct finding *found, const struct peer_facts *p, const struct route_report *named,
+              bool (*is_alike)(const struct route_report *r, const struct route_report *named))
 {
     struct route_report r;
     uint32_t count = 0;
     for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);)
-        if (is_alike(&r) && !dun_slice_eq(r.name, named))
+        if (is_alike(&r, named) && !dun_slice_eq(r.name, named->name))
             dun_buf_printf(&found->reason, "%s%.*s", count++ == 0 ? " (likewise " : ", ",
                            TEXT(r.name));
     if (count != 0) dun_buf_byte(&found->reason, ')');
@@ -30,11 +58,11 @@ static void append_others(struct finding *found, const struct peer_facts *p, str
 
 static void judge_stalls(const struct peer_facts *p, struct findings *all)
 {
-    struct route_report r, first = {0}, named = {0};
+    struct route_report r, named = {0};
     uint32_t count = 0;
     for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
         if (!is_stalled(&r)) continue;
-        if (count++ == 0) named = first = r;
+        if (count++ == 0) named = r;
         if (r.lasts_s != 0 && (named.lasts_s == 0 || r.lasts_s < named.lasts_s)) named = r;
     }
     if (count == 0) return;
@@ -42,7 +70,7 @@ static void judge_stalls(const struct peer_facts *p, struct findings *all)
                                        "the route %.*s has been stalled at %.*s for %" PRIu64 " s",
                                        TEXT(named.name), TEXT(p->name), named.stalled_s);
     if (found == NULL) return;
-    append_others(found, p, named.name, is_stalled);
+    append_others(found, p, &named, shares_cause);
     if (!named.holds) dun_buf_str(&found->reason, ", so that peer's devices cannot publish to it");
     if (named.lasts_s != 0) {
         bool is_long = named.lasts_s >= 120;
@@ -50,10 +78,15 @@ static void judge_stalls(const struct peer_facts *p, struct findings *all)
                        ", and the memory for its backlog lasts about %" PRIu64 " %s",
                        is_long ? named.lasts_s / 60 : named.lasts_s, is_long ? "min" : "s");
     }
-    if (named.why.len != 0)
-        dun_buf_printf(&found->reason, ": %.*s", TEXT(named.why));
-    else if (first.why.len != 0) /* a report explains only its first stalls */
-        dun_buf_printf(&found->reason, "; for %.*s: %.*s", TEXT(first.name), TEXT(first.why));
+    append_why(found, first_of_cause(p, &named).why);
+    for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);) {
+        if (!is_stalled(&r) || r.cause == named.cause ||
+            !dun_slice_eq(r.name, first_of_cause(p, &r).name))
+            continue;
+        dun_buf_printf(&found->reason, "; the route %.*s is stalled too", TEXT(r.name));
+        append_others(found, p, &r, shares_cause);
+        append_why(found, r.why);
+    }
 }
 
 static void judge_losses(const struct peer_facts *p, struct findings *all)
@@ -69,7 +102,7 @@ static void judge_losses(const struct peer_facts *p, struct findings *all)
         facts_note(all, FINDING_ROUTE_LOSS, p,
                    "the route %.*s, which %.*s holds, lost messages %" PRIu64 " s ago",
                    TEXT(last.name), TEXT(p->name), last.loss_age_s);
-    if (found != NULL) append_others(found, p, last.name, has_lost);
+    if (found != NULL) append_others(found, p, &last, shares_loss);
 }
 
 /* A peer without MQTT needs no routes, unless no voter has them. A silent one has no report. */

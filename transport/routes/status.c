@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-enum { WHYS_MAX = 2 };
+enum { WHYS_BYTES_MAX = 2 * ROUTE_WHY_MAX };
 enum { IDLE, HELD, LOSSY, STALLED };
 
 static int urgency_of(const struct route_status *s)
@@ -19,8 +19,17 @@ static const char *way_of(const struct route *r)
     return r->imports ? "import" : r->is_direct ? "direct" : "export";
 }
 
+/* Returns the place of the first route that is stalled for the same reason as the one at @place. */
+static uint32_t cause_of(const struct route_status *all, uint32_t place)
+{
+    uint32_t i = 0;
+    while (all[i].stalled_s == 0 || strcmp(all[i].why, all[place].why) != 0)
+        i++;
+    return i;
+}
+
 static void write_entry(struct json_arr *list, const struct route *r, const struct route_status *s,
-                        bool has_why)
+                        uint32_t cause, bool has_why)
 {
     struct json_obj o = json_arr_object(list);
     json_obj_str(&o, "name", r->name);
@@ -31,6 +40,7 @@ static void write_entry(struct json_arr *list, const struct route *r, const stru
     json_obj_u64(&o, "loss_age_s", s->loss_age_s);
     json_obj_u64(&o, "stalled_s", s->stalled_s);
     json_obj_u64(&o, "lasts_s", s->lasts_s);
+    json_obj_u64(&o, "cause", cause);
     if (has_why) json_obj_text(&o, "why", dun_slice_str(s->why));
     json_obj_end(&o);
 }
@@ -40,7 +50,7 @@ void route_status_write(const struct route_table *t, const struct route_status *
 {
     char hash[17];
     size_t end = out->len + room;
-    uint32_t whys = 0;
+    size_t whys_bytes = 0;
     struct json_obj routes = json_obj_begin(out);
     (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)route_table_hash(t));
     json_obj_str(&routes, "hash", hash);
@@ -52,7 +62,10 @@ void route_status_write(const struct route_table *t, const struct route_status *
             const struct json_arr before = list;
             size_t len = out->len;
             if (urgency_of(s) != urgency) continue;
-            write_entry(&list, &t->at[i], s, urgency == STALLED && whys++ < WHYS_MAX);
+            bool is_stalled = urgency == STALLED;
+            if (is_stalled) whys_bytes += strlen(s->why);
+            write_entry(&list, &t->at[i], s, is_stalled ? cause_of(all, i) : 0,
+                        is_stalled && whys_bytes <= WHYS_BYTES_MAX);
             if (out->len <= end) continue;
             out->len = len;
             list = before;

@@ -1,7 +1,8 @@
 /* transport/routes/status.h: what a peer says of its routes.
  * Its report has the object "routes", with "hash", perhaps "needs_upgrade", and the array "at". That has an
  * entry for each configured route, so that one without a holder shows too. An entry has the "name", the "way"
- * (export, import or direct), and the other members of route_status unless they are 0. */
+ * (export, import or direct), and the other members of route_status unless they are 0.
+ * Stalled routes with the same "why" have the same number "cause", also where the text is left out. */
 #ifndef DUN_TRANSPORT_ROUTES_STATUS_H
 #define DUN_TRANSPORT_ROUTES_STATUS_H
 
@@ -21,7 +22,7 @@ struct route_status {
     uint64_t stalled_s; /* for how long it has been unable to work; 0 below ROUTE_STALL_MS */
     /* Of a stalled export: in about so long its backlog fills the memory. 0: not within a day. */
     uint64_t lasts_s;
-    /* Of a stall, with the remedy. So that a report stays small, only its first two entries have it. */
+    /* Of a stall, with the remedy. So that a report stays small, only its first entries have it. */
     char why[ROUTE_WHY_MAX];
 };
 

@@ -269,7 +269,14 @@ static void a_peer_names_its_most_urgent_route(void **state)
                                         "{'name':'b','holds':true,'stalled_s':11,'lasts_s':130},"
                                         "{'name':'c','holds':true,'stalled_s':12,'lasts_s':900}")},
          "the route b has been stalled at n3 for 11 s (likewise a, c), and the memory "
-         "for its backlog lasts about 2 min; for a: down"},
+         "for its backlog lasts about 2 min: down"},
+        {{"route_stalled",
+          .n3 = ROUTES("{'name':'a','holds':true,'stalled_s':10,'why':'no topic x'},"
+                       "{'name':'b','stalled_s':10,'cause':1,'why':'no topic y'},"
+                       "{'name':'c','stalled_s':10,'cause':1},"
+                       "{'name':'d','stalled_s':10,'cause':3},{'name':'e'}")},
+         "the route a has been stalled at n3 for 10 s: no topic x; the route b is stalled too "
+         "(likewise c): no topic y; the route d is stalled too"},
         {{"route_stalled", .all = ROUTES(""),
           .others = EDGE("'ready':true" ROUTES("{'name':'a','stalled_s':10}"))},
          "the route a has been stalled at e1 for 10 s, so that peer's devices cannot publish to "
