@@ -223,18 +223,36 @@ static bool next_route(const struct facts *f, const struct peer_facts *p, struct
     return false;
 }
 
+/* A direct route runs at every peer, so it can stall at any of them. */
+static void print_direct_state(const struct facts *f, struct dun_slice name)
+{
+    struct route_report r;
+    uint32_t stalls = 0;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
+        for (struct json_iter it = report_routes(&p->report); report_next_route(&it, &r);)
+            if (r.stalled_s != 0 && dun_slice_eq(r.name, name) && stalls++ == 0)
+                printf("is stalled at %.*s", TEXT(p->name));
+    if (stalls == 0) printf("runs at every peer");
+    if (stalls > 1) printf(" and %" PRIu32 " more", stalls - 1);
+}
+
 static void print_routes(const struct facts *f)
 {
     struct route_report r;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
         for (struct json_iter it = report_routes(&p->report); next_route(f, p, &it, &r);) {
             printf("route: %.*s (%.*s) ", TEXT(r.name), TEXT(r.way));
-            if (r.holds)
-                printf("%s at %.*s, with a lag of %" PRIu64 " and %" PRIu64 " loss%s\n",
-                       r.stalled_s != 0 ? "is stalled" : "runs", TEXT(p->name), r.lag, r.losses,
-                       r.losses == 1 ? "" : "es");
-            else
+            if (!r.holds) {
                 puts("has no holder");
+                continue;
+            }
+            const char *state = r.stalled_s != 0 ? "is stalled at" : "runs at";
+            if (dun_slice_is(r.way, "direct")) {
+                print_direct_state(f, r.name);
+                state = "; its holder is";
+            }
+            printf("%s %.*s, with a lag of %" PRIu64 " and %" PRIu64 " loss%s\n", state,
+                   TEXT(p->name), r.lag, r.losses, r.losses == 1 ? "" : "es");
         }
 }
 

@@ -111,6 +111,15 @@ story('without Kafka from the start, the finding names all routes, and the log h
   }
 });
 
+story('the finding names the missing topic of each route, and a direct route is shown at every peer', async () => {
+  const route = (name, topic, direct = false) => ({ name, filter: name, topic, direct });
+  const routes = [route('a', 'no-x'), route('b', 'no-y'), route('c', 'no-z', true), route('d', 'no-x'), route('e', await kafka.createTopic('there'), true)];
+  const [n1] = (await startRoutes(kafka.bootstrap, { to_kafka: routes }, { peers: 1, edges: 1 })).peers;
+  await finds(n1, 'route_stalled', /^the route a .*\(likewise d\): Kafka has no topic no-x;.* b is stalled too: Kafka has no topic no-y;.* c is stalled too: Kafka has no topic no-z;/);
+  const lines = ['c (direct) is stalled at n1 and 1 more', 'e (direct) runs at every peer'].map((it) => `route: ${it}; its holder is n1, with a lag of 0 and 0 losses`);
+  await until('the direct routes are shown', SOON, async () => (await routeLines(n1)).filter((line) => lines.includes(line)).length === 2, { every: 200 });
+});
+
 story('an export keeps the order in a topic with a small limit, and also runs if it may not ask for that', async () => {
   const librdkafka = { 'security.protocol': 'sasl_plaintext', 'sasl.mechanisms': 'PLAIN', 'sasl.username': kafka.user, 'sasl.password': kafka.password };
   const secret = await kafka.createTopic('secret');
