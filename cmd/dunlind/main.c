@@ -194,6 +194,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->no_anonymous_tokens = c->no_anonymous_tokens;
     o->single_connection = c->single_connection;
     o->server_time = c->server_time;
+    o->logs_refusals = c->log_level == DUN_LOG_DEBUG;
     o->path_prefix = c->path_prefix;
     o->idle_s = (uint32_t)((c->idle_timeout_ms + 999) / 1000);
     o->forwarded_header = c->forwarded_header;

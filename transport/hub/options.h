@@ -118,6 +118,7 @@ struct hub_options {
     bool anonymous_without_token;   /* a client needs no token to connect */
     bool no_anonymous_tokens;       /* a connection token has to name a user */
     bool single_connection;         /* see presence/sole.h */
+    bool logs_refusals;             /* the log's level is debug */
     bool server_time;               /* the reply to a connect has the time */
     struct backend_options backend;
     struct mqtt_options mqtt;

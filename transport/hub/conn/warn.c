@@ -2,6 +2,7 @@
 #include "transport/hub/conn/warn.h"
 
 #include "transport/codec/utf8.h"
+#include "transport/hub/options.h"
 
 enum { MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
 
@@ -42,7 +43,7 @@ bool hub_warning_is_due(const struct hub *h, const struct hub_warning *w)
 
 bool hub_logs_refusals(const struct hub *h)
 {
-    return h->ops.log != NULL && h->ops.log->level_min == DUN_LOG_DEBUG;
+    return h->options->logs_refusals;
 }
 
 void hub_log_refusal(const struct session *s, const struct hub_refusal *r)
