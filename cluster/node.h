@@ -339,6 +339,8 @@ struct node_status {
     struct edge_status edge;
 };
 void node_status(const struct node *n, struct node_status *out);
+/* The time of a replicated group's clock at the node's last event. 0: it is not known. */
+uint64_t node_clock(const struct node *n, uint32_t group);
 /* Membership as SWIM sees it (read only). */
 const struct swim *node_swim(const struct node *n);
 /* One member's client address from its metadata; "" when unknown. Borrowed. */

@@ -58,7 +58,9 @@ struct loop {
     _Atomic enum node_service service;   /* as the workers were told last */
     atomic_bool joined;                  /* another peer was seen */
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
-    atomic_uint shut;                    /* workers that clients cannot connect to */
+    /* Each group's clock minus the monotonic clock. 0: it is not known. */
+    _Atomic uint64_t clock_bases_ms[DUN_GROUPS_MAX];
+    atomic_uint shut; /* workers that clients cannot connect to */
     /* A bit for each worker that has a subscriber in the group, or in any. It is set before the
      * worker reads the log for a cursor, so a message that it is not sent is one that it finds. */
     _Atomic uint64_t listeners[DUN_GROUPS_MAX], any_listeners;

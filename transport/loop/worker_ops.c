@@ -36,6 +36,12 @@ static bool ops_lags(void *ctx, uint32_t group)
     return atomic_load(&((struct worker_ops *)ctx)->l->lagging[group]);
 }
 
+static uint64_t ops_clock(void *ctx, uint32_t group, uint64_t now_ms)
+{
+    uint64_t base_ms = atomic_load(&((struct worker_ops *)ctx)->l->clock_bases_ms[group]);
+    return base_ms != 0 ? base_ms + now_ms : 0;
+}
+
 _Static_assert(LOOP_WORKERS_MAX <= 64, "each has a bit in loop.listeners");
 
 static void count_listener(_Atomic uint64_t *workers, uint32_t index, uint32_t *count, bool opened)
@@ -212,6 +218,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .submit = ops_submit,
                             .readable = ops_readable,
                             .lags = ops_lags,
+                            .clock = ops_clock,
                             .edge = ops_edge,
                             .budget = &o->l->edge.budget,
                             .ping_load = &o->l->ping_load,

@@ -1,10 +1,11 @@
-// The timers of the peer ports go on when the wall clock is set back (transport/link/nng/link_clock.c).
+// Setting the wall clock affects neither the timers of the peer ports (transport/link/nng/link_clock.c), nor MQTT's expiry.
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { LIBRARY, setClock } from '../../chaos/skew.mjs';
+import { mqttClient, startMqtt } from '../lib/mqtt.mjs';
 import { scratchDir, startCluster, story } from '../lib/peers.mjs';
-import { within } from '../lib/wait.mjs';
+import { until, within } from '../lib/wait.mjs';
 
 const HOUR_S = 3600;
 
@@ -31,4 +32,24 @@ story('after the clock is set back, peers get in and silent strangers are sent a
   const logged = Date.parse(first.log.findLast((line) => /^\d{4}-/.test(line)).split(' ')[0]);
   assert.ok(Date.now() - logged >= HOUR_S * 1000, 'the clock of the peers was not set back');
   await strangers('');
+});
+
+story('an MQTT message expires by the time that has passed, however the clocks are set', async () => {
+  const own = join(scratchDir(), 'clock');
+  setClock(own, 0);
+  const { all } = await startMqtt({ edges: 1, env: { ...env, FAKETIME_TIMESTAMP_FILE: own }, tree: { last_value: true } });
+  const publisher = await mqttClient(all[0]);
+  for (const step of [HOUR_S, -HOUR_S]) {
+    setClock(own, step);
+    await publisher.publish(`step${step}`, 'x', { retain: true, properties: { messageExpiryInterval: 600 } });
+    for (const peer of all) {
+      const client = await mqttClient(peer);
+      await until(`the message ages at ${peer.name}`, 20_000, async () => {
+        await client.subscribe(`step${step}`, { qos: 1 });
+        const left = (await client.take('publish')).properties.messageExpiryInterval;
+        assert.ok(left > 500, `only ${left} s are left at ${peer.name}`);
+        return left < 600;
+      }, { every: 200 });
+    }
+  }
 });

@@ -76,6 +76,9 @@ struct hub_ops {
     bool (*readable)(void *ctx);
     /* May the log of a replicated group lack what was committed a moment ago? NULL: never. */
     bool (*lags)(void *ctx, uint32_t group);
+    /* Returns what a replicated group's clock shows at the monotonic time @now_ms, or 0 if that is not
+     * known. The group's messages have their times from it. NULL: it is never known. */
+    uint64_t (*clock)(void *ctx, uint32_t group, uint64_t now_ms);
     /* Begins a change of voters, and fills in its result at once.
      * Errors: DUN_E_UNREADY; DUN_E_TIMEOUT if an edge's voter has not responded. */
     dun_err (*change_voters)(void *ctx, struct hub_change *c);

@@ -431,6 +431,14 @@ static void tell_lagging(struct loop *l, const struct node_status *n)
             atomic_store(&l->lagging[g], n->lagging[g]);
 }
 
+static void tell_clocks(struct loop *l, const struct node *node, const struct node_status *n)
+{
+    for (uint32_t g = 0; g < n->groups; g++) {
+        uint64_t clock_ms = node_clock(node, g), base_ms = clock_ms != 0 ? clock_ms - n->now_ms : 0;
+        atomic_store_explicit(&l->clock_bases_ms[g], base_ms, memory_order_relaxed);
+    }
+}
+
 static void log_shedding(const struct core_report *r, enum node_service service)
 {
     if (service != NODE_SHEDS && service != NODE_SHEDS_SLOWLY) return;
@@ -459,6 +467,7 @@ void core_report_look(struct core_report *r, const struct node *node, bool stopp
                  !n.ready || (!n.edge.cached && swim_seeds_wanted(node_swim(node))));
     if (swim_count(node_swim(node)) > 1) atomic_store(&l->joined, true);
     tell_lagging(l, &n);
+    tell_clocks(l, node, &n);
     core_edge_look(l, &n);
     if (!stopping) log_status(r, &n, was == NODE_SERVES);
     if (stopping || n.service == was) {

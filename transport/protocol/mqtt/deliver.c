@@ -136,10 +136,13 @@ void mqtt_passed(struct sub *cursor, const struct sub_gap *gap)
     mqtt_report_gap(mqtt_conn(sub_session(cursor)), ms, gap->reason);
 }
 
-/* Returns false if @m has expired. Otherwise sets what is left of its lifetime. */
+/* Returns false if @m has expired. Otherwise sets what is left of its lifetime. This peer's wall clock
+ * may be wrong, so the message ages by the clock that has stamped it. */
 static bool take_waiting_time(const struct hub *h, const struct store_msg *m, uint32_t *expiry_s)
 {
-    uint64_t waited_s = h->wall_ms > m->time_ms ? (h->wall_ms - m->time_ms) / 1000 : 0;
+    uint32_t group = store_group_of(store_msg_origin(m), h->options->group_count);
+    uint64_t now_ms = h->ops.clock != NULL ? h->ops.clock(h->ops.ctx, group, h->now_ms) : 0;
+    uint64_t waited_s = now_ms > m->time_ms ? (now_ms - m->time_ms) / 1000 : 0;
     if (waited_s != 0 && waited_s >= *expiry_s) return false;
     *expiry_s -= (uint32_t)waited_s;
     return true;
