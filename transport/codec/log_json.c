@@ -18,7 +18,7 @@ enum {
 
 static const char *const own_names[] = {"time", "level", "event", "truncated"};
 /* A boot is too large for a double. The others are numbers in some events and texts in others. */
-static const char *const text_names[] = {"boot", "commit", "from", "keys"};
+static const char *const text_names[] = {"boot", "code", "commit", "from", "keys"};
 
 struct line {
     char format[FORMAT_MAX];
