@@ -42,6 +42,7 @@ probe_package() {
     libhttp-parser-dev | libllhttp-dev)
         [[ -z $(probe_pkg_config 'libllhttp >= 9.2') ]] || probe_header 'llhttp >= 9.2 or http-parser' http_parser.h
         ;;
+    libmosquitto-dev) probe_pkg_config libmosquitto ;;
     libmsgpack-dev) probe_header msgpack-c msgpack.h ;;
     libnginx-mod-stream) [[ -e /usr/share/nginx/modules/ngx_stream_module.so ]] || echo "the stream module of nginx" ;;
     libnng-dev) probe_header NNG nng/nng.h ;;
