@@ -271,6 +271,20 @@ static struct sim_config *add(struct sim *s, const struct sim_peer *p, uint32_t 
     return &g->configs[g->config_count++];
 }
 
+/* A primary can start its view and leave it within one step, and then it is never seen as normal. */
+static void note_brief_view(struct sim_config *c, const struct sim_peer *p, uint32_t group,
+                            const struct node_group *now)
+{
+    const struct node_group *had = &p->had[group];
+    if (c == NULL || now->status != VSR_VIEW_CHANGE || had->log_era != now->log_era ||
+        had->log_view >= now->log_view || now->log_view <= c->view_max)
+        return;
+    uint8_t order[DUN_VOTERS_MAX];
+    roster_order(&c->roster, group, order);
+    uint32_t seat = order[vsr_view_number(log_view_of(now)) % c->roster.count];
+    if (now->member && strcmp(c->roster.names[seat], p->name) == 0) c->view_max = now->log_view;
+}
+
 void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
                       const struct node_group *now)
 {
@@ -287,6 +301,7 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     note_head(find(g, now->log_era, number), p, now->op);
     struct sim_config *c = find(g, now->log_era, number);
     note_entered(c, p); /* also by a start from its files */
+    note_brief_view(c, p, group, now);
     if (number == 0 || now->status != VSR_NORMAL) return;
     bool is_new = c == NULL;
     if (is_new) c = add(s, p, group, now);
