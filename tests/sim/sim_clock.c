@@ -3,6 +3,8 @@
  * set ahead or back while it runs. Both stay as they are over a crash. */
 #include "sim.h"
 
+#include "cluster/vsr/vsr.h"
+
 enum { WALL_BASE_MS = 1000000000, DEADLINE_MS_MAX = 3600000, RATE_PPM_MIN = SIM_PPM / 4 };
 
 void sim_clock_init(struct sim *s, struct sim_peer *p)
@@ -17,6 +19,7 @@ void sim_clock_init(struct sim *s, struct sim_peer *p)
     } else {
         p->clock.mono_base_ms = 1;
     }
+    p->clock.wall_skew_max_ms = p->clock.wall_skew_ms;
     if (s->o.drift_ppm != 0) SIM_COVER(s, DRIFTS);
 }
 
@@ -118,13 +121,16 @@ static uint64_t less(uint64_t ms, uint64_t by_ms)
     return ms > by_ms ? ms - by_ms : 0;
 }
 
-/* Has a voter's wall clock been @ms ahead, which would confirm such a downtime if it has no files? */
+/* Has a voter's wall clock been @ms ahead, which would confirm such a downtime if it has no files?
+ * It is compared with the group's clock, which began at the founder's wall clock. */
 static bool voter_without_files_was_ahead(const struct sim *s, uint64_t ms)
 {
     const struct sim_config *config = sim_config_newest(s, 0);
-    for (const struct sim_peer *p = s->peers; config != NULL && p < s->peers + s->o.voters; p++)
+    if (config == NULL) return false;
+    int64_t founders_skew_ms = (int64_t)vsr_era_ms(s->groups[0].configs[0].era) - WALL_BASE_MS;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
         if (p->disk == NULL && roster_has(&config->roster, p->name) &&
-            p->clock.wall_skew_max_ms >= (int64_t)ms)
+            p->clock.wall_skew_max_ms - founders_skew_ms >= (int64_t)ms)
             return true;
     return false;
 }
