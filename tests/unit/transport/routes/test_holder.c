@@ -27,9 +27,9 @@ static void every_loss_is_logged_with_its_own_cause(void **state)
     for (; now.now_ms < 60000; now.now_ms += 1000)
         assert_int_equal(holder_look(&h, &now), HOLDER_SAME);
     dun_buf_byte(&lines, 0);
-    assert_string_equal(lines.data, "count=1 place=\"1\" why=\"old\"\n"
-                                    "count=1 place=\"3\" why=\"keyless\"\n"
-                                    "count=2 place=\"2\" why=\"old\"\n");
+    assert_string_equal((const char *)lines.data, "count=1 place=\"1\" why=\"old\"\n"
+                                                  "count=1 place=\"3\" why=\"keyless\"\n"
+                                                  "count=2 place=\"2\" why=\"old\"\n");
     dun_buf_deinit(&lines);
 }
 
