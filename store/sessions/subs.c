@@ -165,7 +165,8 @@ static void lend(struct session_run *run, struct session_share *share)
         struct session_slot *slot = &share->slots[i];
         struct session_sub *next = count == 0 ? NULL : members[i * count / SESSION_SLOTS];
         /* A busy member's slots have work, so each idle member gets some. The last ones may have no others. */
-        if (idle_count != 0 && is_busy(next)) next = idle[idle_count - 1 - dealt++ % idle_count];
+        if (next != NULL && idle_count != 0 && is_busy(next))
+            next = idle[idle_count - 1 - dealt++ % idle_count];
         if (slot->sent_to > run->head) slot->sent_to = run->head;
         if (slot->holder == next || slot->is_recalled) continue;
         if (rules_slot_waits_for_return(slot->holder != NULL)) {

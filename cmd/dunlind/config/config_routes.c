@@ -164,9 +164,8 @@ static const char *filter_mistake(const char *filter, struct dun_slice rooted)
     return NULL;
 }
 
-static const char *to_mistake(const struct entry *e, struct dun_slice rooted)
+static const char *to_mistake(const struct entry *e, struct dun_slice to, struct dun_slice rooted)
 {
-    struct dun_slice to = dun_slice_str(e->route->template);
     size_t len_min = pattern_root_len(rooted);
     if (pattern_in_tree(to)) return "leave out the namespace and its ':'";
     if (pattern_kind_of(rooted) > PATTERN_VALID)
@@ -222,7 +221,7 @@ static bool write_filter(const struct entry *e, struct dun_buf *rooted)
     if (is_imports(e->list)) {
         if (refuse(e, TO, template_to_mistake(template))) return false;
         template_write_filter(rooted, template);
-        return !refuse(e, TO, to_mistake(e, dun_buf_view(rooted)));
+        return !refuse(e, TO, to_mistake(e, template, dun_buf_view(rooted)));
     }
     dun_buf_str(rooted, r->filter);
     (void)refuse(e, KEY, template_key_mistake(template, dun_slice_str(r->filter)));
