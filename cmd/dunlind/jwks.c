@@ -20,8 +20,9 @@ enum {
     FRESH_MS = 5 * 60 * 1000,
     AGAIN_MS = 10 * 1000,
     REDIRECTS_MAX = 5,
-    SET_MAX = 1 << 20,   /* bytes */
-    SEEN_SLOTS = 1 << 16 /* a token that loses its slot only has to wait for another fetch */
+    SET_MAX = 1 << 20,    /* bytes */
+    SEEN_SLOTS = 1 << 16, /* a token that loses its slot has to wait for another fetch */
+    BUCKET_SLOTS = 16     /* so that two clients that retry in turn do not evict each other */
 };
 
 /* Anybody can send tokens, and providers limit their callers. */
@@ -54,7 +55,7 @@ struct jwks {
     uv_mutex_t lock;           /* of the rest. Fetches are numbered from 1. */
     uint64_t begun, succeeded; /* the last of each */
     uint64_t wanted, demanded; /* the last that a token waits for; that a reload does */
-    struct seen_token *seen;   /* SEEN_SLOTS, by hash */
+    struct seen_token *seen;   /* SEEN_SLOTS, in buckets by hash */
 };
 
 static void on_timer(uv_timer_t *t);
@@ -262,15 +263,27 @@ void jwks_fetch_now(struct jwks *j)
     uv_async_send(&j->wake);
 }
 
+/* Under the lock. A token that is new takes a free slot of its bucket, or else the oldest. */
+static const struct seen_token *find_or_add_token(struct jwks *j, uint64_t hash)
+{
+    struct seen_token *bucket = &j->seen[hash % (SEEN_SLOTS / BUCKET_SLOTS) * BUCKET_SLOTS];
+    struct seen_token *oldest = bucket;
+    for (struct seen_token *seen = bucket; seen < bucket + BUCKET_SLOTS; seen++) {
+        if (seen->fetch != 0 && seen->hash == hash) return seen;
+        if (seen->fetch < oldest->fetch) oldest = seen;
+    }
+    *oldest = (struct seen_token){hash, j->begun + 1};
+    return oldest;
+}
+
 /* The token stands for its key: a `kid` may be missing, or may have been given to a new key. */
 bool jwks_fetched_since(struct jwks *j, struct dun_slice token)
 {
     uint64_t hash;
     _Static_assert(sizeof hash == crypto_shorthash_BYTES, "a hash is one number");
     crypto_shorthash((uint8_t *)&hash, token.data, token.len, j->hash_key);
-    struct seen_token *seen = &j->seen[hash % SEEN_SLOTS];
     uv_mutex_lock(&j->lock);
-    if (seen->fetch == 0 || seen->hash != hash) *seen = (struct seen_token){hash, j->begun + 1};
+    const struct seen_token *seen = find_or_add_token(j, hash);
     bool fetched = seen->fetch <= j->succeeded, news = seen->fetch > j->wanted;
     if (news) j->wanted = seen->fetch;
     uv_mutex_unlock(&j->lock);

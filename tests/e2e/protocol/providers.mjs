@@ -111,6 +111,16 @@ story('a fetch that began before the token came, or that failed, proves nothing'
   assert.deepEqual([await outcome(provider.peer, unknown), await outcome(provider.peer, good)], [TRY_AGAIN, 'ok']);
 });
 
+story('each token of a crowd gets its final answer after one fetch', async () => {
+  const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
+  const withdrawn = await newEc();
+  const crowd = Array.from({ length: 1000 }, (_, i) => token(withdrawn, 'ES256', 'two', { sub: `user${i}` }));
+  for (const text of crowd) assert.equal(await outcome(provider.peer, text), TRY_AGAIN);
+  provider.peer.signal('SIGHUP'); // a reload fetches at once, but the crowd has used up the fetches for tokens
+  assert.equal(await finalOutcome(provider.peer, crowd.at(-1)), 3500);
+  for (const text of crowd) assert.equal(await outcome(provider.peer, text), 3500);
+});
+
 story('forged tokens cause few fetches', async () => {
   const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
   const [forger, start] = [await newEc(), performance.now()];
