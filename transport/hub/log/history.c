@@ -264,24 +264,30 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
 
 static void on_refill(struct waiter *w, bool ok, const struct log_page *page);
 
-static struct hub_search *search_of(const struct reading *r, uint64_t channel_hash)
+/* Any search may have any slot, so two that retry in turn do not erase each other's progress. */
+static struct hub_search *find_search(const struct reading *r, uint64_t channel_hash)
 {
-    return &r->s->hub->searches[(channel_hash + after_of(&r->q)) % HUB_SEARCHES_MAX];
+    struct hub_search *all = r->s->hub->searches;
+    for (struct hub_search *s = all; s < all + HUB_SEARCHES_MAX; s++)
+        if (s->channel_hash == channel_hash && s->epoch == r->got.epoch &&
+            s->since == after_of(&r->q))
+            return s;
+    return NULL;
 }
 
 static void remember_search(const struct reading *r)
 {
-    uint64_t hash = hub_hash(r->s->hub, r->q.channel);
-    *search_of(r, hash) =
-        (struct hub_search){hash, r->got.epoch, after_of(&r->q), r->refill.after, r->got.gap};
+    struct hub *h = r->s->hub;
+    uint64_t hash = hub_hash(h, r->q.channel);
+    struct hub_search *s = find_search(r, hash);
+    if (s == NULL) s = &h->searches[h->searches_added++ % HUB_SEARCHES_MAX];
+    *s = (struct hub_search){hash, r->got.epoch, after_of(&r->q), r->refill.after, r->got.gap};
 }
 
 static void resume_search(struct reading *r)
 {
-    uint64_t hash = hub_hash(r->s->hub, r->q.channel);
-    const struct hub_search *s = search_of(r, hash);
-    if (s->channel_hash != hash || s->epoch != r->got.epoch || s->since != after_of(&r->q)) return;
-    if (s->reached <= r->refill.after || s->reached >= r->gone) return;
+    const struct hub_search *s = find_search(r, hub_hash(r->s->hub, r->q.channel));
+    if (s == NULL || s->reached <= r->refill.after || s->reached >= r->gone) return;
     r->refill.after = s->reached;
     r->got.gap = r->got.gap || s->gap;
 }

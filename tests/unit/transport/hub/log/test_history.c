@@ -111,6 +111,26 @@ static void a_retry_goes_on_where_a_search_has_ended(void **state)
     destroy(f);
 }
 
+static void searches_that_retry_in_turn_all_go_on(void **state)
+{
+    (void)state;
+    struct fx *f = create_evicted();
+    struct fx_client *c = fx_ws(f, true);
+    for (unsigned searched = 0; searched < 3; searched++) {
+        for (unsigned since = 150; since <= 214; since += 4) {
+            char fields[64];
+            snprintf(fields, sizeof fields, "\"since\":{\"offset\":%u},\"limit\":9", since);
+            assert_string_equal(read_history(c, fields), "");
+            assert_int_equal(asked.after, since + searched);
+            respond(f, DUN_OK, asked.after + 1, NULL, 0);
+            respond(f, DUN_E_UNREADY, 0, NULL, 0);
+            expect_history(fx_text(c), "error");
+        }
+    }
+    fx_client_destroy(c);
+    destroy(f);
+}
+
 static void history_needs_no_source_while_memory_has_what_is_promised(void **state)
 {
     (void)state;
@@ -135,6 +155,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(history_reads_evicted_messages_from_the_source),
         cmocka_unit_test(a_retry_goes_on_where_a_search_has_ended),
+        cmocka_unit_test(searches_that_retry_in_turn_all_go_on),
         cmocka_unit_test(history_needs_no_source_while_memory_has_what_is_promised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
