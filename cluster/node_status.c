@@ -42,7 +42,8 @@ static void list_missing(const struct node *n, struct node_status *s)
     uint64_t waits = groups_missing(&n->groups);
     for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {
         const struct contact *p = &n->peers.contacts[i];
-        bool in_contact = contact_is_mutual(&n->peers, i);
+        /* A contact that has ended since the last tick still counts, as it does for s->contact. */
+        bool in_contact = i == n->groups.shared.replicas.self || replica_in(n->peers.mutual, i);
         bool voter = replica_in(n->groups.voter_slots, i);
         s->voters_heard += voter && in_contact;
         if ((in_contact || !voter) && !replica_in(waits, i)) continue;

@@ -279,9 +279,10 @@ void contact_refresh(struct peers *peers)
             shared->answering |= replica_bit(i);
         if (shared->fresh[i] && replica_in(peers->groups->member_slots, i))
             shared->together &= rules_voter_allows_together(p->wants_together);
+        replica_put(&peers->mutual, i, contact_is_mutual(peers, i));
         if (!replica_in(peers->groups->voter_slots, i)) continue;
         heard += contact;
-        prompt += contact_is_mutual(peers, i);
+        prompt += replica_in(peers->mutual, i);
         if (shared->usable[i] && round_trip_ms(p) > shared->round_trip_ms)
             shared->round_trip_ms = round_trip_ms(p);
     }

@@ -248,6 +248,7 @@ void members_drop_slots(struct peers *peers)
         replicas_remove(r, i);
     }
     peers->hears_majority = false;
+    peers->mutual = 0;
     peers->survey_due = true;
 }
 

@@ -109,6 +109,7 @@ struct peers {
     /* We serve clients only while a majority has echoed our packets within CONTACT_LOST_MS. This
      * timeout is fixed. The groups use shared->contact, whose timeout grows on slow links. */
     bool hears_majority;
+    uint64_t mutual;           /* the slots in contact when hears_majority was last computed */
     bool hears_all;            /* of the voters; it counts only with hears_majority */
     uint64_t first_contact_ms; /* when we were first in contact with a majority */
     uint64_t wanted_ms;        /* when a replica last said that we are, or are to be, a voter */

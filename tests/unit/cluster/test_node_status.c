@@ -143,11 +143,30 @@ static void a_peer_holds_no_expired_message_when_it_is_first_ready(void **state)
     net_destroy(t);
 }
 
+static void the_missing_voters_and_the_majority_agree_between_ticks(void **state)
+{
+    (void)state;
+    struct net *t = start_all();
+    struct node_status s;
+    net_down(t, 1);
+    net_down(t, 2);
+    for (int ms = 0; ms < 2000; ms++) {
+        net_run(t, 1);
+        assert_int_equal(net_event(t, 0, (struct node_event){.type = NODE_EV_FLUSH}), DUN_OK);
+        node_status(t->node[0], &s);
+        assert_int_equal(s.contact, s.voters_heard >= 2);
+        assert_int_equal(s.contact, s.missing_count < 2);
+    }
+    assert_string_equal(s.code, "no_majority");
+    net_destroy(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_peer_holds_no_expired_message_when_it_is_first_ready),
         cmocka_unit_test(a_voter_that_dies_is_never_taken_for_a_closed_port),
+        cmocka_unit_test(the_missing_voters_and_the_majority_agree_between_ticks),
         cmocka_unit_test(a_new_voter_gives_a_voters_reason_before_its_promotion),
         cmocka_unit_test(an_edge_compares_its_clock_with_its_voters),
         cmocka_unit_test(an_edge_names_dead_voters_and_unreadable_ones),
