@@ -268,7 +268,7 @@ static void on_refill(struct waiter *w, bool ok, const struct log_page *page);
 static struct hub_search *find_search(const struct reading *r, uint64_t channel_hash)
 {
     struct hub_search *all = r->s->hub->searches;
-    for (struct hub_search *s = all; s < all + HUB_SEARCHES_MAX; s++)
+    for (struct hub_search *s = all; s < all + r->s->hub->search_count; s++)
         if (s->channel_hash == channel_hash && s->epoch == r->got.epoch &&
             s->since == after_of(&r->q))
             return s;
@@ -280,7 +280,9 @@ static void remember_search(const struct reading *r)
     struct hub *h = r->s->hub;
     uint64_t hash = hub_hash(h, r->q.channel);
     struct hub_search *s = find_search(r, hash);
-    if (s == NULL) s = &h->searches[h->searches_added++ % HUB_SEARCHES_MAX];
+    if (s == NULL && h->search_count < HUB_SEARCHES_MAX) s = &h->searches[h->search_count++];
+    /* If the oldest had to go, too many searches that retry in turn would all lose their slots. */
+    if (s == NULL) s = &h->searches[dun_prng_range(&h->prng, 0, HUB_SEARCHES_MAX - 1)];
     *s = (struct hub_search){hash, r->got.epoch, after_of(&r->q), r->refill.after, r->got.gap};
 }
 

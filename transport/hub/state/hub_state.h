@@ -319,8 +319,8 @@ struct hub {
     struct hub_sources sources;
     struct hub_waits waits;
     struct hub_pages pages;
-    struct hub_search searches[HUB_SEARCHES_MAX]; /* a new one replaces the oldest */
-    uint32_t searches_added;
+    struct hub_search searches[HUB_SEARCHES_MAX];
+    uint32_t search_count;
 
     /* ---- bus/ ---- */
     struct bus bus;

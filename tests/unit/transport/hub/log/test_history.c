@@ -111,22 +111,42 @@ static void a_retry_goes_on_where_a_search_has_ended(void **state)
     destroy(f);
 }
 
+/* Lets a search get one seq further, and then fail. Returns how far it had come before. */
+static uint64_t search_one_step(struct fx *f, struct fx_client *c, unsigned since)
+{
+    char fields[64];
+    snprintf(fields, sizeof fields, "\"since\":{\"offset\":%u},\"limit\":9", since);
+    assert_string_equal(read_history(c, fields), "");
+    uint64_t searched = asked.after - since;
+    respond(f, DUN_OK, asked.after + 1, NULL, 0);
+    respond(f, DUN_E_UNREADY, 0, NULL, 0);
+    expect_history(fx_text(c), "error");
+    return searched;
+}
+
 static void searches_that_retry_in_turn_all_go_on(void **state)
 {
     (void)state;
     struct fx *f = create_evicted();
     struct fx_client *c = fx_ws(f, true);
-    for (unsigned searched = 0; searched < 3; searched++) {
-        for (unsigned since = 150; since <= 214; since += 4) {
-            char fields[64];
-            snprintf(fields, sizeof fields, "\"since\":{\"offset\":%u},\"limit\":9", since);
-            assert_string_equal(read_history(c, fields), "");
-            assert_int_equal(asked.after, since + searched);
-            respond(f, DUN_OK, asked.after + 1, NULL, 0);
-            respond(f, DUN_E_UNREADY, 0, NULL, 0);
-            expect_history(fx_text(c), "error");
-        }
-    }
+    /* The first and the last would share a slot if their position chose it. */
+    for (unsigned round = 0; round < 3; round++)
+        for (unsigned since = 150; since <= 150 + HUB_SEARCHES_MAX; since += 4)
+            assert_int_equal(search_one_step(f, c, since), round);
+    fx_client_destroy(c);
+    destroy(f);
+}
+
+static void most_searches_go_on_if_there_are_too_many(void **state)
+{
+    (void)state;
+    struct fx *f = create_evicted();
+    struct fx_client *c = fx_ws(f, true);
+    unsigned resumed = 0;
+    for (unsigned round = 0; round < 2; round++)
+        for (unsigned since = 150; since < 150 + HUB_SEARCHES_MAX + 2; since++)
+            resumed += search_one_step(f, c, since) > 0;
+    assert_true(resumed > HUB_SEARCHES_MAX / 2);
     fx_client_destroy(c);
     destroy(f);
 }
@@ -156,6 +176,7 @@ int main(void)
         cmocka_unit_test(history_reads_evicted_messages_from_the_source),
         cmocka_unit_test(a_retry_goes_on_where_a_search_has_ended),
         cmocka_unit_test(searches_that_retry_in_turn_all_go_on),
+        cmocka_unit_test(most_searches_go_on_if_there_are_too_many),
         cmocka_unit_test(history_needs_no_source_while_memory_has_what_is_promised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
