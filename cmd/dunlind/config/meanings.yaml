@@ -297,6 +297,7 @@
 - key: token.jwks_url
   meaning: >-
     The `https://` URL from which the peer [fetches a JSON Web Key Set](../build/auth.md#keys-of-an-identity-provider).
+    On this host, `http://` will do.
 - key: token.jwks_ca_file
   default: the host's CA certificates
   meaning: A PEM file of the CA certificates to trust when fetching `token.jwks_url`.

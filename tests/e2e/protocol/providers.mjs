@@ -116,7 +116,8 @@ story('each token of a crowd gets its final answer after one fetch', async () =>
   const withdrawn = await newEc();
   const crowd = Array.from({ length: 1000 }, (_, i) => token(withdrawn, 'ES256', 'two', { sub: `user${i}` }));
   for (const text of crowd) assert.equal(await outcome(provider.peer, text), TRY_AGAIN);
-  provider.peer.signal('SIGHUP'); // a reload fetches at once, but the crowd has used up the fetches for tokens
+  // The crowd has used up the fetches that tokens may cause, so a reload forces one.
+  provider.peer.signal('SIGHUP');
   assert.equal(await finalOutcome(provider.peer, crowd.at(-1)), 3500);
   for (const text of crowd) assert.equal(await outcome(provider.peer, text), 3500);
 });

@@ -340,8 +340,8 @@ static void tell_secrets(struct core_report *r)
     pthread_mutex_unlock(&r->l->status_lock);
     dun_log(r->l->config.log, DUN_LOG_WARN,
             "secrets_refused name=%s last_from=%s api_keys=%llu tokens=%llu "
-            "remedy=\"compare api.key and token.hmac_secret with what the backend uses; or "
-            "somebody is guessing them\"",
+            "remedy=\"compare api.key, and token.hmac_secret or the public keys, with what the "
+            "backend uses; or somebody is guessing them\"",
             r->nc->name, dun_ip_print(&from, text), (unsigned long long)(keys - r->bad_keys),
             (unsigned long long)(tokens - r->bad_tokens));
     r->bad_keys = keys;
