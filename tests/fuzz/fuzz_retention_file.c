@@ -1,9 +1,11 @@
 /* tests/fuzz/fuzz_retention_file.c: the settings with which a peer last ran (store/journal/shrink.h).
- * Claim: whatever they are, a loss is of more than half of the messages that were counted.
+ * Claim: whatever they are, a loss is of more than half of the messages or bytes that were counted.
  * Input: the file without its checksum. */
 #include "store/journal/shrink.h"
 #include "store/record.h"
 #include "tests/fuzz/fuzz.h"
+
+enum { MESSAGE_COST_MAX = 512 }; /* bytes, of a message below with its channel */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -23,7 +25,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         for (size_t i = 0; i < DUN_COUNT(channels); i++)
             shrink_census_add(census, 0, dun_slice_str(channels[i]), i, 100, i % 2 == 0);
         struct shrink_loss loss = shrink_census_end(census, 0);
-        DUN_ASSERT(loss.before <= DUN_COUNT(channels) && 2 * loss.after <= loss.before);
+        bool in_bytes = loss.before != 0 && strcmp(loss.unit, "bytes") == 0;
+        DUN_ASSERT(loss.before <= DUN_COUNT(channels) * (in_bytes ? MESSAGE_COST_MAX : 1));
+        DUN_ASSERT(2 * loss.after <= loss.before);
     }
     dun_buf_deinit(&file);
     store_destroy(s);
