@@ -166,6 +166,8 @@ const resume = (namespace, enter) => async (c) => {
   if (c.transport.route === 'poll') {
     await until('the poll ends', 10_000, () => c.connection.ended);
   } else {
+    // A stream with an id gets its head at once, and its gap covers all that is published until it is placed.
+    await until('the missed message or the gap', 10_000, () => /"missed"|not_allowed/.test(c.connection.text));
     await c.api('publish', { channel, data: 'live' });
     assert.equal(await c.receives('"live"'), 'yes');
   }
