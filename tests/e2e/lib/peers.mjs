@@ -382,8 +382,9 @@ export function story(name, fn) {
       if (surprises.length > 0) throw new Error(`a peer died: ${surprises.join('; ')}`);
     } catch (error) {
       const own = started.slice(shared);
-      for (const cluster of own.length > 0 ? own : started) cluster.printLogs();
+      // The error comes first, because a report of the run may cut the long logs short.
       console.error(`\n==== ${name}\n${error?.stack ?? error?.message ?? error}\n`);
+      for (const cluster of own.length > 0 ? own : started) cluster.printLogs();
       failed = true;
       throw error;
     } finally {
