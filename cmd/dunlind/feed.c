@@ -75,6 +75,7 @@ static struct hub_reading reading(void *ctx)
     struct kafka_status *s = status(ctx);
     struct hub_reading r = {.logs = s->partitions_read,
                             .failing = s->topics_failing,
+                            .in_doubt = s->topics_in_doubt,
                             .filling = strcmp(report_state(s), "filling") == 0};
     dun_free(s);
     return r;

@@ -32,6 +32,7 @@ struct peer {
     uint32_t count_at_resync;
     uint64_t generation;
     bool unready, blocked; /* generation() fails; deliver() waits */
+    bool outvoted;         /* raise() has no effect */
     bool forgets;          /* what is delivered is not looked at */
     struct kafka_reply reply;
     dun_err refilled;
@@ -141,7 +142,7 @@ static inline void peer_raise(void *ctx, struct dun_slice topic, uint64_t known)
     (void)topic;
     pthread_mutex_lock(&p->lock);
     p->raises++;
-    if (p->generation == known) p->generation++;
+    if (p->generation == known && !p->outvoted) p->generation++;
     pthread_mutex_unlock(&p->lock);
 }
 

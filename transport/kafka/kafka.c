@@ -321,6 +321,7 @@ static void status_of_reader(struct kafka *k, struct kafka_status *out)
             out->partitions_read += t->partitions;
         else
             out->topics_failing++;
+        out->topics_in_doubt += t->in_doubt && t->why[0] != '\0';
     }
 }
 

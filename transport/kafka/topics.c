@@ -402,6 +402,7 @@ static void status_of(const struct topic *t, struct kafka_topic_status *s)
         .partitions = t->partition_count,
         .generation = t->generation,
         .has_id = t->has_id,
+        .in_doubt = t->in_doubt,
         .records = t->records,
         .bytes = t->bytes,
         .lag = t->lag,

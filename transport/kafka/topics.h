@@ -70,6 +70,7 @@ struct topic {
     char fault[160]; /* the last one of a partition, as librdkafka has it */
     /* Likewise, and written by health.c. */
     bool starting; /* the reader has yet to get the first plan of its present life */
+    bool in_doubt; /* see struct kafka_topic_status */
     uint32_t unread[KAFKA_UNREADS];
     char why[KAFKA_WHY_MAX];
 

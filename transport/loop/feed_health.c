@@ -7,7 +7,7 @@
 static bool is_better(const struct peer_report *other, struct hub_reading mine)
 {
     return other->ready.value && other->kafka.reading.partitions > mine.logs &&
-           other->kafka.reading.failing < mine.failing;
+           other->kafka.reading.failing + mine.in_doubt < mine.failing;
 }
 
 /* NULL: there is none. */

@@ -18,9 +18,10 @@ struct hub_publish;
 
 /* How well a peer reads its sources. */
 struct hub_reading {
-    uint32_t logs;    /* that it is reading */
-    uint32_t failing; /* sources that it cannot read in full */
-    bool filling;     /* it is still reading their history */
+    uint32_t logs;     /* that it is reading */
+    uint32_t failing;  /* sources that it cannot read in full */
+    uint32_t in_doubt; /* those of them that may have been replaced a moment ago */
+    bool filling;      /* it is still reading their history */
 };
 
 /* All sources of a peer. */

@@ -238,6 +238,8 @@ story('publishes at either edge go through Kafka, and a repeat is delivered once
 });
 
 story('a topic that is made anew gets the same new epoch at voters and edges', async () => {
+  const alarms = () => cluster.all.flatMap((peer) => peer.log.filter((line) => line.includes(' kafka_lost ')));
+  const earlier = alarms();
   const streams = edges.map((edge) => eventStream(`${edge.url}/events/reborn:key`));
   await until('the streams have begun', SOON, () => streams.every((stream) => stream.id));
   await produce(reborn, 'key', [1, 2, 3]);
@@ -254,6 +256,7 @@ story('a topic that is made anew gets the same new epoch at voters and edges', a
   await produce(reborn, 'key', [4]);
   await until('they go on', SOON, () => again.every((stream) => stream.events[0]?.data === '{"n":4}'));
   for (const stream of again) stream.close();
+  assert.deepEqual(alarms(), earlier, 'no peer takes itself for worse because it noticed first');
 });
 
 story('without a majority, both edges serve old and new clients from Kafka', async () => {

@@ -42,7 +42,7 @@ static const char *why_missing(rd_kafka_resp_err_t err)
     return rd_kafka_err2str(err);
 }
 
-/* Under the lock of the topics. */
+/* Under the lock of the topics. While a topic is not read, its faults are those of the last life. */
 static void examine_partition(const struct watch *w, const struct watched *d, uint32_t i,
                               struct finding *f)
 {
@@ -69,7 +69,7 @@ static void examine_partition(const struct watch *w, const struct watched *d, ui
                    "broker %d does not respond for partition %u; see whether it hangs, and whether "
                    "this host reaches the address that it advertises",
                    p->stalled_broker, i);
-    else if (d->begun && i < t->partition_count && t->partitions[i].fails)
+    else if (d->begun && t->read && i < t->partition_count && t->partitions[i].fails)
         add_unread(f, KAFKA_UNREAD_REFUSED, 1, "partition %u: %s", i, t->fault);
 }
 
@@ -131,19 +131,30 @@ void health_log_quota(struct watch *w)
                 "share one quota\"");
 }
 
+/* Returns true while the peer finds out whether the log was replaced, and agrees on its epoch. If
+ * that takes long, the peer's own way to Kafka may be the cause. */
+static bool is_being_checked(const struct watch *w, struct watched *d)
+{
+    bool checks = d->doubt != NULL || d->fewer_ms != 0;
+    for (uint32_t i = 0; i < d->read_count; i++)
+        checks |= d->partitions[i].short_ms != 0;
+    return !watched_lasts(w, &d->checked_ms, checks, PATIENCE_MS) && checks;
+}
+
 void health_update(struct watch *w, struct watched *d)
 {
     struct finding f = {0};
     struct topic *t = d->topic;
     examine_topic(w, d, &f);
     log_finding(w, d, &f);
-    bool starting = !d->begun && d->deleted_ms == 0;
+    bool starting = !d->begun && d->deleted_ms == 0, in_doubt = is_being_checked(w, d);
     /* Only this thread writes them. */
-    if (t->starting == starting && strcmp(t->why, f.why) == 0 &&
+    if (t->starting == starting && t->in_doubt == in_doubt && strcmp(t->why, f.why) == 0 &&
         memcmp(t->unread, f.unread, sizeof f.unread) == 0)
         return;
     pthread_rwlock_wrlock(&w->topics->lock);
     t->starting = starting;
+    t->in_doubt = in_doubt;
     memcpy(t->why, f.why, sizeof t->why);
     memcpy(t->unread, f.unread, sizeof t->unread);
     pthread_rwlock_unlock(&w->topics->lock);

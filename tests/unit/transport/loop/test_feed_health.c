@@ -67,6 +67,31 @@ static void only_a_ready_peer_that_reads_more_and_fails_less_is_better(void **st
     }
 }
 
+static void a_peer_that_is_first_to_doubt_a_log_is_no_worse(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *report;
+        uint32_t failing;
+        bool starved;
+    } t[] = {
+        {REPORT(true, 8, 0), 1, false},
+        {REPORT(true, 8, 1), 2, false}, /* another topic is missing for both */
+        {REPORT(true, 8, 0), 2, true},  /* or only for this one */
+    };
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct fx *f = create(t[i].report);
+        struct feed_health health = {0};
+        struct hub_status st;
+        fx_status(f, &st);
+        mine = (struct hub_reading){.logs = 4, .failing = t[i].failing, .in_doubt = 1};
+        for (int n = 0; n < FEED_STARVED_LOOKS; n++)
+            feed_health_look(&health, &f->hub, &st, NULL);
+        if (health.starved != t[i].starved) fail_msg("case %zu", i);
+        fx_destroy(f);
+    }
+}
+
 static void without_a_majority_the_feeds_work_until_something_more_fails(void **state)
 {
     (void)state;
@@ -107,6 +132,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_ready_peer_that_reads_more_and_fails_less_is_better),
+        cmocka_unit_test(a_peer_that_is_first_to_doubt_a_log_is_no_worse),
         cmocka_unit_test(without_a_majority_the_feeds_work_until_something_more_fails),
         cmocka_unit_test(a_peer_has_caught_up_once_it_has_the_history_and_nobody_reads_more),
     };

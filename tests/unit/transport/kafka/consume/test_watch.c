@@ -305,6 +305,42 @@ static void a_log_that_changed_while_the_peer_was_stopped_gets_a_new_epoch(void 
     assert_int_equal(rmdir(dir), 0);
 }
 
+static bool fails_with_doubts(struct peer *p, uint32_t count)
+{
+    static struct kafka_status s;
+    kafka_status(p->kafka, &s);
+    return s.topics_failing == 1 && s.topics_in_doubt == count;
+}
+
+/* Otherwise a peer that never gets the new epoch would keep its subscribers for ever. */
+static void a_replaced_log_is_in_doubt_only_for_a_moment(void **state)
+{
+    (void)state;
+    char dir[] = "/tmp/dunlin-checkpoints-XXXXXX", path[128];
+    assert_non_null(mkdtemp(dir));
+    rd_kafka_mock_topic_create(cluster, "doubted", 1, 1);
+    broker_send_range(&broker, "doubted", 0, 10, 1);
+    broker_flush(&broker);
+    uint64_t epoch = run_on_directory(dir, "doubted", 0, 0);
+    struct checkpoints all = {0};
+    struct checkpoint_file *file = checkpoint_file_open(dir, &dun_log_stderr, &all);
+    checkpoints_get(&all, "doubted", epoch, 1)->last.hash++;
+    checkpoint_file_save(file, &all);
+    checkpoint_file_close(file);
+    checkpoints_deinit(&all);
+
+    struct peer *p = peer_create(&broker, "doubted");
+    p->options.dir = dir;
+    p->outvoted = true;
+    peer_start(p);
+    PEER_WAIT(p, fails_with_doubts(p, 1));
+    PEER_WAIT(p, fails_with_doubts(p, 0));
+    peer_end(p);
+    snprintf(path, sizeof path, "%s/" CHECKPOINT_FILE, dir);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(dir), 0);
+}
+
 int main(void)
 {
     char why[256];
@@ -316,6 +352,7 @@ int main(void)
         cmocka_unit_test(cancelled_backfills_take_no_place),
         cmocka_unit_test(a_consumer_for_backfills_that_cannot_be_made_is_logged),
         cmocka_unit_test(a_log_that_changed_while_the_peer_was_stopped_gets_a_new_epoch),
+        cmocka_unit_test(a_replaced_log_is_in_doubt_only_for_a_moment),
         cmocka_unit_test(a_request_for_offsets_that_fails_is_halved),
         cmocka_unit_test(a_broker_that_does_not_respond_is_named),
     };
