@@ -140,6 +140,7 @@ static int32_t find_spare(const struct facts *f)
 static void note_outage(const struct facts *f, struct findings *all)
 {
     uint32_t reached = 0;
+    uint32_t ready = 0;
     uint32_t stopping = 0;
     uint32_t hung = 0;
     bool other_key = f->self != NULL && dun_slice_is(f->self->report.code, "wrong_key");
@@ -158,6 +159,7 @@ static void note_outage(const struct facts *f, struct findings *all)
         some_run |= dun_slice_starts(p->missing, "other_") ||
                     dun_slice_is(p->missing, "no_reply") ||
                     dun_slice_is(p->missing, "no_replication");
+        ready += p->missing.len == 0 && p->is_ready;
         stopping += p->missing.len == 0 && p->is_stopping;
         hung += p->missing.len == 0 && dun_slice_is(p->report.code, "disk_hung");
     }
@@ -168,6 +170,14 @@ static void note_outage(const struct facts *f, struct findings *all)
                                            hung, f->voter_count, TEXT(f->names));
         dun_buf_str(&found->remedy,
                     "check the disks; the voters serve again when their writes end");
+        return;
+    }
+    if (ready > f->voter_count / 2) {
+        struct finding *found = facts_note(
+            all, FINDING_NO_MAJORITY, NULL,
+            "no majority of %.*s can serve: some voters have failed since their last report",
+            TEXT(f->names));
+        dun_buf_str(&found->remedy, "ask again in a few seconds to see which");
         return;
     }
     if (stopping == reached && reached > f->voter_count / 2) {

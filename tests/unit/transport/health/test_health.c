@@ -85,6 +85,10 @@ static void a_stopping_voter_says_what_remains(void **state)
         {{"no_majority not_ready", .all = STOPPING},
          FINDING_NO_MAJORITY,
          "every voter that this peer reaches is stopping"},
+        /* A broken link shows at once, but its voter is missing only after a second. */
+        {{"no_majority", .all = ",'figures':{'spare':-1}"},
+         FINDING_NO_MAJORITY,
+         "no majority of n1,n2,n3 can serve: some voters have failed since their last report"},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct health v;
