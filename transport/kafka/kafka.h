@@ -247,7 +247,7 @@ struct kafka_topic_status {
     uint64_t epoch_changes;
     bool has_id;   /* the topic's id is part of its epochs */
     bool filled;   /* all partitions have reached the end that they had at the start */
-    bool in_doubt; /* its log has just begun to seem another one, and has no new epoch yet */
+    bool in_doubt; /* its log may have been replaced a moment ago, and has no new epoch yet */
     uint32_t unread[KAFKA_UNREADS]; /* partitions; a missing topic counts as one */
     uint64_t silent_subscriptions, unrecoverable_subscriptions; /* see advice.h */
     char why[KAFKA_WHY_MAX]; /* why some partition is not being read; empty: all are */
@@ -266,7 +266,7 @@ struct kafka_status {
     char why[512];                  /* what is wrong now, and what to do; empty: nothing */
     uint32_t partitions_read;       /* in topics that have no problem */
     uint32_t topics_failing;        /* one more than all, if no broker is reached */
-    uint32_t topics_in_doubt;       /* of the failing ones */
+    uint32_t topics_in_doubt;       /* failing topics that have in_doubt set */
     bool topics_known;              /* false: Kafka has yet to say which there are */
     uint32_t topics_ignored;        /* patterns match them, but KAFKA_TOPICS_MAX are being read */
     uint32_t patterns_unmatched;

@@ -5,7 +5,8 @@
  *     that takes the feeds from its voter judges by that voter's report.
  * (2) A peer is starved if a ready peer has reported for FEED_STARVED_LOOKS that it reads more and
  *     fails less. Peers with the same problem are as good as each other, and all stay.
- *     A source in doubt does not count, because the other peer may only be late to notice.
+ *     A source that may just have been replaced does not count: the other peer may be late to
+ *     notice that.
  * (3) A peer has caught up if it has read the history of its sources, and no peer is better as in
  *     (2). An edge that takes the feeds from its voter prefers a voter that has caught up. */
 #ifndef DUN_TRANSPORT_LOOP_FEED_HEALTH_H

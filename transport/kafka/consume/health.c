@@ -42,7 +42,7 @@ static const char *why_missing(rd_kafka_resp_err_t err)
     return rd_kafka_err2str(err);
 }
 
-/* Under the lock of the topics. While a topic is not read, its faults are those of the last life. */
+/* Under the lock of the topics. */
 static void examine_partition(const struct watch *w, const struct watched *d, uint32_t i,
                               struct finding *f)
 {
@@ -50,6 +50,8 @@ static void examine_partition(const struct watch *w, const struct watched *d, ui
     const struct topic *t = d->topic;
     int32_t leader = watched_leader(d, i);
     bool patient = !p->started && w->now_ms - d->born_ms < PATIENCE_MS; /* the state is "filling" */
+    /* Until the reader has begun a new life, `fails` still describes the replaced log. */
+    bool refused = d->begun && t->read && i < t->partition_count && t->partitions[i].fails;
     if (patient) return;
     if (d->fewer_ms != 0 && i >= d->leader_count)
         add_unread(
@@ -69,7 +71,7 @@ static void examine_partition(const struct watch *w, const struct watched *d, ui
                    "broker %d does not respond for partition %u; see whether it hangs, and whether "
                    "this host reaches the address that it advertises",
                    p->stalled_broker, i);
-    else if (d->begun && t->read && i < t->partition_count && t->partitions[i].fails)
+    else if (refused)
         add_unread(f, KAFKA_UNREAD_REFUSED, 1, "partition %u: %s", i, t->fault);
 }
 
@@ -131,14 +133,14 @@ void health_log_quota(struct watch *w)
                 "share one quota\"");
 }
 
-/* Returns true while the peer finds out whether the log was replaced, and agrees on its epoch. If
- * that takes long, the peer's own way to Kafka may be the cause. */
-static bool is_being_checked(const struct watch *w, struct watched *d)
+/* Returns true for the first PATIENCE_MS in which the peer checks whether the log was replaced, or
+ * waits for its new epoch. A longer wait counts as this peer's own failure. */
+static bool track_new_doubt(const struct watch *w, struct watched *d)
 {
     bool checks = d->doubt != NULL || d->fewer_ms != 0;
     for (uint32_t i = 0; i < d->read_count; i++)
         checks |= d->partitions[i].short_ms != 0;
-    return !watched_lasts(w, &d->checked_ms, checks, PATIENCE_MS) && checks;
+    return !watched_lasts(w, &d->checking_ms, checks, PATIENCE_MS) && checks;
 }
 
 void health_update(struct watch *w, struct watched *d)
@@ -147,7 +149,7 @@ void health_update(struct watch *w, struct watched *d)
     struct topic *t = d->topic;
     examine_topic(w, d, &f);
     log_finding(w, d, &f);
-    bool starting = !d->begun && d->deleted_ms == 0, in_doubt = is_being_checked(w, d);
+    bool starting = !d->begun && d->deleted_ms == 0, in_doubt = track_new_doubt(w, d);
     /* Only this thread writes them. */
     if (t->starting == starting && t->in_doubt == in_doubt && strcmp(t->why, f.why) == 0 &&
         memcmp(t->unread, f.unread, sizeof f.unread) == 0)

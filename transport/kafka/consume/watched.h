@@ -74,7 +74,7 @@ struct watched {
     uint64_t doubt_turn; /* only a later question for the id counts */
     bool disproved;
     uint64_t raised_ms;
-    uint64_t checked_ms; /* since when the log seems or is another one; 0: it does not */
+    uint64_t checking_ms; /* since when there are signs that the log was replaced; 0: none */
 
     uint64_t unread_ms; /* since when some partition is not being read; 0: all are */
     bool unread_logged, missing_logged;
