@@ -29,6 +29,7 @@
     X(EXPORT_SAVES_SENT, export_saves_sent, "an export saves what Kafka has yet to acknowledge") \
     X(EXPORT_SKIPS_FAILED, export_skips_failed, "an export goes on after a failed record")       \
     X(IMPORT_UNSAVED, import_unsaved, "a record is imported without its position")               \
+    X(IMPORT_TRUSTS_STALE, import_trusts_stale, "one short answer makes an import go back")      \
     X(IMPORT_OVERTAKES, import_overtakes, "a record is imported after a lost one")               \
     X(ROUTE_UNFENCED, route_unfenced, "a route's earlier holder goes on importing")              \
     X(IMPORT_IGNORES_TOPIC, import_ignores_topic, "a new topic is read from the old position")   \
@@ -181,6 +182,12 @@ static inline bool rules_import_saves_position(void)
 static inline bool rules_route_refuses_skip(bool skips)
 {
     return skips && !DUN_MUTATE(MUTATION_IMPORT_OVERTAKES);
+}
+
+/* A broker that hung believes for a moment that it still leads, and lacks the newest records. */
+static inline bool rules_import_doubts_new_loss(bool is_new)
+{
+    return is_new && !DUN_MUTATE(MUTATION_IMPORT_TRUSTS_STALE);
 }
 
 /* A frozen holder would import again what its successor has imported. */

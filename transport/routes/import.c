@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "store/deletion.h"
+#include "store/sessions/rules.h"
 
 #include <stdio.h>
 
@@ -160,12 +161,21 @@ struct import_check import_ask(const struct route_import *in, const struct route
 }
 
 /* Returns where a partition goes on whose log has changed below its position. */
-static uint64_t next_in_other_log(const struct import_check *c, bool has_younger)
+static uint64_t next_in_other_log(const struct import_partition *p, const struct import_check *c,
+                                  bool has_younger)
 {
     if (c->was_missing) return (uint64_t)c->begin;
     /* The older records may be what a truncation has left, and none may be imported twice. */
     if (has_younger) return (uint64_t)c->at_anchor;
-    return (uint64_t)(c->follows_records && c->at_new_anchor >= 0 ? c->at_new_anchor : c->end);
+    if (c->follows_records && c->at_new_anchor >= 0) return (uint64_t)c->at_new_anchor;
+    return p->doubt_end < (uint64_t)c->end ? p->doubt_end : (uint64_t)c->end;
+}
+
+/* Returns true if a log that was too short has meanwhile been filled with records that were not read. */
+static bool has_regrown(const struct import_partition *p, const struct import_check *c)
+{
+    return p->doubt_ms != 0 && c->new_anchor_ms == p->newest_ms + 1 &&
+           c->at_new_anchor >= (int64_t)p->doubt_end && (uint64_t)c->at_new_anchor < c->before.next;
 }
 
 bool import_apply_check(struct route_import *in, const struct route_moment *now, uint32_t partition,
@@ -175,13 +185,21 @@ bool import_apply_check(struct route_import *in, const struct route_moment *now,
     const struct route_position old = p->position;
     uint64_t begin = (uint64_t)check->begin, end = (uint64_t)check->end, next = old.next;
     bool has_younger = check->at_anchor >= 0 && (uint64_t)check->at_anchor < check->before.anchor;
-    bool is_other_log = has_younger || end < check->before.next;
+    bool is_other_log = has_younger || end < check->before.next || has_regrown(p, check);
+    if (is_other_log && p->doubt_ms == 0) {
+        p->doubt_ms = now->now_ms;
+        p->doubt_end = end;
+    }
+    if (is_other_log && !check->was_missing &&
+        rules_import_doubts_new_loss(now->now_ms - p->doubt_ms < IMPORT_SURE_MS))
+        return false;
+    p->doubt_ms = 0;
     if (is_other_log) {
         report_loss(in, now, partition, next,
                     "the topic was created again or truncated, so unread records may be gone",
                     "none is needed if that was meant; else see unclean.leader.election.enable");
-        if (next_in_other_log(check, has_younger) < next)
-            next = next_in_other_log(check, has_younger);
+        uint64_t other = next_in_other_log(p, check, has_younger);
+        if (other < next) next = other;
         p->newest_ms = 0;
     } else if (next < begin && !check->is_read) {
         report_loss(in, now, partition, next, "Kafka has deleted records before they were imported",

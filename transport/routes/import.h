@@ -7,11 +7,16 @@
 #include "transport/routes/holder.h"
 #include "transport/routes/record.h"
 
-enum { IMPORT_WINDOW_MAX = 1024 };
+enum {
+    IMPORT_WINDOW_MAX = 1024,
+    IMPORT_SURE_MS = 1500 /* A log counts as changed once all checks have said so for this long. */
+};
 
 struct import_partition {
     struct route_position position; /* after the operations that are under way */
     uint64_t newest_ms;             /* of the records that this holder has read */
+    uint64_t doubt_ms;              /* since when the log seems changed; 0: it does not */
+    uint64_t doubt_end;             /* where it ended then */
     bool is_unsaved;
 };
 
@@ -56,7 +61,8 @@ void import_place(struct route_import *in, uint32_t partition, uint64_t next);
 /* Returns the part of a check that is known before Kafka is asked. */
 struct import_check import_ask(const struct route_import *in, const struct route_moment *now,
                                uint32_t partition);
-/* Returns true if the position has moved, so that the records that were fetched are void. */
+/* Returns true if the position has moved, so that the records that were fetched are void. While the
+ * partition's `doubt_ms` is set afterwards, import none of its records, and check again. */
 bool import_apply_check(struct route_import *in, const struct route_moment *now, uint32_t partition,
                         const struct import_check *check);
 

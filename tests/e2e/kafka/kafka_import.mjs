@@ -91,6 +91,19 @@ story('a truncation at a takeover repeats nothing, although the topic was once m
   assert.deepEqual(await importedUpTo(others[0], 5), range(6));
 });
 
+story('a broker that still believes it leads makes an import repeat nothing', async () => {
+  const topic = await kafka.createTopic('stale');
+  const path = await new KafkaPath().start(kafka.bootstrap);
+  const { peers: [peer] } = await startRoutes(path.bootstrap, { from_kafka: [importOf(topic, { start: 'oldest' })] }, { peers: 1, tree });
+  await produce(topic, range(5));
+  await importedUpTo(peer, 4);
+  path.staleEnds = 2; // These are all that one check asks.
+  await until('a check has met it', SOON, () => path.staleEnds === 0);
+  await produce(topic, [5]);
+  assert.deepEqual(await importedUpTo(peer, 5), range(6));
+  assert.deepEqual(peer.log.filter((line) => line.includes(' route_loss ')), []);
+});
+
 story('an import warns of the records with its own header that no export has put there', async () => {
   const [alarms, commands] = [await kafka.createTopic('alarms'), await kafka.createTopic('commands')];
   const { peers: [peer] } = await startRoutes(kafka.bootstrap, {
@@ -121,7 +134,7 @@ story('records in many quiet partitions share their checks', async (t) => {
   for (const i of range(partitions)) await importedUpTo(peer, i);
   const requests = path.offsetRequests - before;
   t.diagnostic(`${requests} requests for offsets`);
-  assert.ok(requests < 2 * partitions, `${requests} requests, and a check takes four`);
+  assert.ok(requests < 2 * partitions, `${requests} requests, and a check takes five`);
 });
 
 story('an export whose filter widens keeps a backlog of any size', async () => {

@@ -6,6 +6,8 @@ const PRODUCE = 0; // API keys
 const FETCH = 1;
 const LIST_OFFSETS = 2;
 const METADATA = 3;
+const LATEST = Buffer.alloc(8, 0xff); // The time -1 asks for a partition's end, and -2 for its beginning.
+const EARLIEST_BYTE = 0xfe;
 
 /** Calls @take with each request or response of @socket, length included. */
 function onFrames(socket, take) {
@@ -67,6 +69,17 @@ export class KafkaPath {
   offsetRequests = 0;
   offsetsAskedAt = 0;
 
+  /** So many further questions for a partition's end get its beginning, as from a former leader that lacks all records. */
+  staleEnds = 0;
+
+  #makeStale(request) {
+    const at = request.lastIndexOf(LATEST);
+    const asksForEnd = at >= 0 && request[at + LATEST.length] !== EARLIEST_BYTE;
+    if (!asksForEnd || this.staleEnds === 0) return;
+    this.staleEnds--;
+    request[at + LATEST.length - 1] = EARLIEST_BYTE;
+  }
+
   /** Passes on the oldest frame that waits. */
   passOne() {
     this.#held.shift()();
@@ -99,6 +112,7 @@ export class KafkaPath {
       if (key === LIST_OFFSETS) {
         this.offsetRequests++;
         this.offsetsAskedAt = performance.now();
+        this.#makeStale(request);
       }
       if (key === FETCH && this.#state === 'stalled') this.#held.push(() => broker.write(request));
       else broker.write(request);

@@ -71,6 +71,8 @@ struct bridge {
     enum edition edition,
         exported_edition; /* of a voter that starts, and of the export's last holder */
     bool has_changed, has_narrowed;
+    bool checks_logs,
+        is_stale; /* A stale broker still answers as the leader, and lacks some records. */
     uint16_t published, ends[EDITIONS * PARTITIONS];
     uint32_t partition_count;
     struct {
@@ -166,6 +168,16 @@ static bool lacks_key(const struct bridge *b, uint32_t offset)
     return b->cause == BAD_RECORDS && offset % 11 == 7;
 }
 
+static void check_log(struct voter *v, uint32_t partition)
+{
+    struct bridge *b = v->bridge;
+    struct import_check check = import_ask(&v->import, &v->now, partition);
+    check.end = b->ends[v->edition * PARTITIONS + partition];
+    if (b->is_stale) check.end /= 2;
+    check.at_anchor = check.at_new_anchor = -1;
+    (void)import_apply_check(&v->import, &v->now, partition, &check);
+}
+
 static void fetch_records(struct voter *v)
 {
     struct bridge *b = v->bridge;
@@ -174,6 +186,8 @@ static void fetch_records(struct voter *v)
         import_place(in, in->count, 0);
     for (uint32_t tries = 0; tries < 8 && import_has_room(in); tries++) {
         uint8_t partition = (uint8_t)world_draw(b->w, b->partition_count);
+        if (b->checks_logs) check_log(v, partition);
+        if (in->partitions[partition].doubt_ms != 0) continue;
         struct payload p = {RECORD, (uint8_t)(v->edition * PARTITIONS + partition),
                             (uint16_t)in->partitions[partition].position.next};
         struct route_record record = {.value = dun_slice(&p, sizeof p)};
@@ -532,6 +546,20 @@ static void changed_routes(struct world *w)
     finish(b);
 }
 
+static void stale_leaders(struct world *w)
+{
+    struct bridge *b = start(w, NO_CAUSE, USUAL);
+    b->checks_logs = true;
+    for (uint32_t round = 0; round < ROUNDS && !w->failed; round++) {
+        b->is_stale = true;
+        run(b, world_draw(w, IMPORT_SURE_MS - 2 * TICK_MS));
+        b->is_stale = false;
+        run(b, 500);
+    }
+    settle_and_check(b);
+    finish(b);
+}
+
 /* The log that a backup lacks may have had messages for the export. */
 static void restored_routes(struct world *w)
 {
@@ -587,7 +615,8 @@ static void unused_export(struct world *w)
 
 bool sim_routes(bool trace)
 {
-    return world_tell(routes_outlive_faults, 100, trace) && world_tell(restored_routes, 4, trace);
+    return world_tell(routes_outlive_faults, 100, trace) && world_tell(restored_routes, 4, trace) &&
+           world_tell(stale_leaders, 4, trace);
 }
 
 bool sim_changed_routes(bool trace)

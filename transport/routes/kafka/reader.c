@@ -23,7 +23,7 @@ enum {
     BATCH = 1024
 };
 
-enum question { ASK_END, ASK_NEW_ANCHOR, ASK_ANCHOR, ASK_BEGIN, QUESTIONS };
+enum question { ASK_END, ASK_NEW_ANCHOR, ASK_END_AGAIN, ASK_ANCHOR, ASK_BEGIN, QUESTIONS };
 
 struct read_partition {
     struct import_check check; /* the last one, or the one that is under way */
@@ -160,6 +160,7 @@ static void ask(struct route_reader *r, const struct route_moment *now, uint32_t
                                 .count = QUESTIONS,
                                 .questions = {[ASK_END] = RD_KAFKA_OFFSET_END,
                                               [ASK_NEW_ANCHOR] = (int64_t)p->check.new_anchor_ms,
+                                              [ASK_END_AGAIN] = RD_KAFKA_OFFSET_END,
                                               [ASK_ANCHOR] = (int64_t)p->check.before.anchor_ms,
                                               [ASK_BEGIN] = RD_KAFKA_OFFSET_BEGINNING},
                                 .life = r->life});
@@ -188,6 +189,11 @@ static void follow_check(struct route_reader *r, const struct route_moment *now,
         r->needs_client |= p->is_read || p->check.was_missing;
         stop_reading(r, id);
     }
+    if (r->import.partitions[id].doubt_ms != 0) {
+        p->trusted_ms = 0;
+        p->active_ms = now->now_ms;
+        return;
+    }
     /* A slow broker's answer must still leave time to import. */
     p->trusted_ms = now->now_ms + TRUST_MS;
     if (p->is_read) {
@@ -208,12 +214,14 @@ static void take_answer(struct route_reader *r, const struct route_moment *now,
     struct read_partition *p = &r->partitions[id];
     p->is_asked = false;
     if (q->err != RD_KAFKA_RESP_ERR_NO_ERROR || q->answers[ASK_END] < 0 ||
-        q->answers[ASK_BEGIN] < 0) {
+        q->answers[ASK_END_AGAIN] < 0 || q->answers[ASK_BEGIN] < 0) {
         fail(r, now, id, rd_kafka_err2str(q->err));
         return;
     }
     p->check.begin = q->answers[ASK_BEGIN];
-    p->check.end = q->answers[ASK_END];
+    /* A former leader may have answered from some question on. Its anchor holds only for its own log. */
+    p->check.end =
+        q->answers[q->answers[ASK_END_AGAIN] < q->answers[ASK_END] ? ASK_END_AGAIN : ASK_END];
     p->check.at_anchor = q->answers[ASK_ANCHOR];
     p->check.at_new_anchor = q->answers[ASK_NEW_ANCHOR];
     p->end = (uint64_t)p->check.end;

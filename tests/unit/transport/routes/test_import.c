@@ -22,10 +22,10 @@ static void a_check_moves_the_position_only_for_a_loss(void **state)
     static const struct route route = {.name = "in", .imports = true};
     static const struct route_host host;
     static struct route_import in;
-    const struct route_moment now = {.now_ms = 1, .wall_ms = 9000};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct route_holder holder = {.route = &route, .host = &host};
+        struct route_moment now = {.now_ms = 1, .wall_ms = 9000};
         in.holder = &holder;
         in.partitions[1] = (struct import_partition){{NEXT, ANCHOR, 1000}, .newest_ms = 2000};
         struct import_check check = import_ask(&in, &now, 1);
@@ -37,6 +37,10 @@ static void a_check_moves_the_position_only_for_a_loss(void **state)
         check.is_read = t[i].is_read;
         bool has_moved = import_apply_check(&in, &now, 1, &check);
         const struct import_partition *p = &in.partitions[1];
+        if (p->doubt_ms != 0) {
+            now.now_ms += IMPORT_SURE_MS;
+            has_moved = import_apply_check(&in, &now, 1, &check);
+        }
         if (has_moved != t[i].is_loss || holder.losses != t[i].is_loss ||
             p->position.next != t[i].want)
             fail_msg("the log %s", t[i].log);
@@ -45,10 +49,52 @@ static void a_check_moves_the_position_only_for_a_loss(void **state)
     }
 }
 
+static void a_short_log_is_judged_by_a_later_check(void **state)
+{
+    enum { NEXT = 50, ANCHOR = 40, SHORT = 45, NONE = -1 };
+    static const struct {
+        const char *log;
+        uint64_t newest_ms;
+        int64_t end, at_new_anchor;
+        uint64_t want;
+    } t[] = {{"was that of a former leader", 2000, NEXT, NONE, NEXT},
+             {"was that of a former leader, and has grown", 2000, 90, NEXT, NEXT},
+             {"was that of a former leader, with times out of order", 2000, 90, 10, NEXT},
+             {"was that of a former leader, with a clock ahead", 9500, 90, SHORT, NEXT},
+             {"is truncated", 2000, SHORT, NONE, SHORT},
+             {"is truncated, and has grown beyond the position", 2000, 90, SHORT, SHORT},
+             {"is truncated, and has grown before a new holder", 0, SHORT + 2, ANCHOR, SHORT}};
+    static const struct route route = {.name = "in", .imports = true};
+    static const struct route_host host;
+    static struct route_import in;
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct route_holder holder = {.route = &route, .host = &host};
+        struct route_moment now = {.now_ms = 1, .wall_ms = 9000};
+        struct import_partition *p = &in.partitions[1];
+        in.holder = &holder;
+        *p = (struct import_partition){{NEXT, ANCHOR, 1000}, .newest_ms = t[i].newest_ms};
+        struct import_check check = import_ask(&in, &now, 1);
+        check.end = SHORT;
+        check.at_anchor = ANCHOR;
+        check.at_new_anchor = NONE;
+        assert_false(import_apply_check(&in, &now, 1, &check));
+        assert_true(p->doubt_ms != 0 && !p->is_unsaved && holder.losses == 0);
+        now.now_ms += IMPORT_SURE_MS;
+        check.end = t[i].end;
+        check.at_new_anchor = t[i].at_new_anchor;
+        bool has_moved = import_apply_check(&in, &now, 1, &check), is_loss = t[i].want != NEXT;
+        if (has_moved != is_loss || holder.losses != is_loss || p->position.next != t[i].want ||
+            p->doubt_ms != 0)
+            fail_msg("the log %s", t[i].log);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_check_moves_the_position_only_for_a_loss),
+        cmocka_unit_test(a_short_log_is_judged_by_a_later_check),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
