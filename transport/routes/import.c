@@ -119,7 +119,10 @@ void import_record(struct route_import *in, const struct route_moment *now, uint
     struct route_import_result r = route_message_of(h->route, record, now->wall_ms, &in->buffer);
     if (r.message.data.len > h->host->message_max)
         r.loss = "a record is larger than store.max_message_size";
-    if (record->time_ms > p->newest_ms) p->newest_ms = record->time_ms;
+    if (record->time_ms >= p->newest_ms) {
+        p->newest_ms = record->time_ms;
+        p->newest_offset = offset;
+    }
     if (r.loss != NULL) {
         report_loss(in, now, partition, offset, r.loss,
                     "it is skipped; correct its producer, or the route");
@@ -156,26 +159,37 @@ struct import_check import_ask(const struct route_import *in, const struct route
     /* The records' own times allow for a producer's clock, and leave the anchor of a quiet partition alone. */
     uint64_t ms = p->newest_ms != 0 ? p->newest_ms + 1 : p->position.anchor_ms;
     if (ms == 0 || ms > now->wall_ms) ms = now->wall_ms;
-    return (struct import_check){
-        .before = p->position, .new_anchor_ms = ms, .follows_records = p->newest_ms != 0};
+    return (struct import_check){.before = p->position,
+                                 .new_anchor_ms = ms,
+                                 .newest_ms = p->doubt_ms != 0 ? p->newest_ms : 0,
+                                 .follows_records = p->newest_ms != 0};
 }
 
 /* Returns where a partition goes on whose log has changed below its position. */
-static uint64_t next_in_other_log(const struct import_partition *p, const struct import_check *c,
-                                  bool has_younger)
+static uint64_t next_in_other_log(const struct import_check *c, bool has_younger)
 {
     if (c->was_missing) return (uint64_t)c->begin;
     /* The older records may be what a truncation has left, and none may be imported twice. */
     if (has_younger) return (uint64_t)c->at_anchor;
-    if (c->follows_records && c->at_new_anchor >= 0) return (uint64_t)c->at_new_anchor;
-    return p->doubt_end < (uint64_t)c->end ? p->doubt_end : (uint64_t)c->end;
+    return (uint64_t)(c->follows_records && c->at_new_anchor >= 0 ? c->at_new_anchor : c->end);
 }
 
-/* Returns true if a log that was too short has meanwhile been filled with records that were not read. */
-static bool has_regrown(const struct import_partition *p, const struct import_check *c)
+/* Returns true if a log that was too short now has older or younger records in place of those that were read. */
+static bool is_refilled(const struct import_partition *p, const struct import_check *c)
 {
-    return p->doubt_ms != 0 && c->new_anchor_ms == p->newest_ms + 1 &&
-           c->at_new_anchor >= (int64_t)p->doubt_end && (uint64_t)c->at_new_anchor < c->before.next;
+    int64_t newest = (int64_t)p->newest_offset;
+    if (c->newest_ms == 0 || newest < c->begin) return false;
+    if (c->at_newest < 0 || c->at_newest > newest) return true;
+    /* Younger records show at the anchor, unless that is from before the last records were read. */
+    bool anchor_lags =
+        c->new_anchor_ms == c->newest_ms + 1 && c->new_anchor_ms != c->before.anchor_ms;
+    return anchor_lags && c->at_new_anchor >= (int64_t)p->doubt_end && c->at_new_anchor <= newest;
+}
+
+void import_fail_check(struct route_import *in, const struct route_moment *now, uint32_t partition)
+{
+    struct import_partition *p = &in->partitions[partition];
+    if (p->doubt_ms != 0) p->doubt_ms = now->now_ms; /* Silence confirms nothing. */
 }
 
 bool import_apply_check(struct route_import *in, const struct route_moment *now, uint32_t partition,
@@ -185,7 +199,7 @@ bool import_apply_check(struct route_import *in, const struct route_moment *now,
     const struct route_position old = p->position;
     uint64_t begin = (uint64_t)check->begin, end = (uint64_t)check->end, next = old.next;
     bool has_younger = check->at_anchor >= 0 && (uint64_t)check->at_anchor < check->before.anchor;
-    bool is_other_log = has_younger || end < check->before.next || has_regrown(p, check);
+    bool is_other_log = has_younger || end < check->before.next || is_refilled(p, check);
     if (is_other_log && p->doubt_ms == 0) {
         p->doubt_ms = now->now_ms;
         p->doubt_end = end;
@@ -198,8 +212,9 @@ bool import_apply_check(struct route_import *in, const struct route_moment *now,
         report_loss(in, now, partition, next,
                     "the topic was created again or truncated, so unread records may be gone",
                     "none is needed if that was meant; else see unclean.leader.election.enable");
-        uint64_t other = next_in_other_log(p, check, has_younger);
+        uint64_t other = next_in_other_log(check, has_younger);
         if (other < next) next = other;
+        if (p->doubt_end < next) next = p->doubt_end; /* All later records have come since. */
         p->newest_ms = 0;
     } else if (next < begin && !check->is_read) {
         report_loss(in, now, partition, next, "Kafka has deleted records before they were imported",

@@ -15,6 +15,7 @@ enum {
 struct import_partition {
     struct route_position position; /* after the operations that are under way */
     uint64_t newest_ms;             /* of the records that this holder has read */
+    uint64_t newest_offset;         /* of the last of them that has this time */
     uint64_t doubt_ms;              /* since when the log seems changed; 0: it does not */
     uint64_t doubt_end;             /* where it ended then */
     bool is_unsaved;
@@ -40,7 +41,8 @@ struct route_import {
 struct import_check {
     struct route_position before; /* when it was asked */
     uint64_t new_anchor_ms;
-    int64_t begin, end, at_anchor, at_new_anchor;
+    uint64_t newest_ms; /* of the partition, if its log is in doubt; 0: `at_newest` is not needed */
+    int64_t begin, end, at_anchor, at_new_anchor, at_newest;
     bool follows_records; /* the new anchor is younger than the records that this holder has read */
     bool was_missing;     /* Kafka has lacked the topic since the last check */
     bool is_read;         /* records may be waiting that Kafka no longer has */
@@ -65,5 +67,7 @@ struct import_check import_ask(const struct route_import *in, const struct route
  * partition's `doubt_ms` is set afterwards, import none of its records, and check again. */
 bool import_apply_check(struct route_import *in, const struct route_moment *now, uint32_t partition,
                         const struct import_check *check);
+/* Call it when a check gets no answer. */
+void import_fail_check(struct route_import *in, const struct route_moment *now, uint32_t partition);
 
 #endif

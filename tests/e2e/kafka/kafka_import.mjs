@@ -97,7 +97,7 @@ story('a broker that still believes it leads makes an import repeat nothing', as
   const { peers: [peer] } = await startRoutes(path.bootstrap, { from_kafka: [importOf(topic, { start: 'oldest' })] }, { peers: 1, tree });
   await produce(topic, range(5));
   await importedUpTo(peer, 4);
-  path.staleEnds = 2; // These are all that one check asks.
+  path.staleEnds = 2; // One check asks for the end twice.
   await until('a check has met it', SOON, () => path.staleEnds === 0);
   await produce(topic, [5]);
   assert.deepEqual(await importedUpTo(peer, 5), range(6));

@@ -174,7 +174,7 @@ static void check_log(struct voter *v, uint32_t partition)
     struct import_check check = import_ask(&v->import, &v->now, partition);
     check.end = b->ends[v->edition * PARTITIONS + partition];
     if (b->is_stale) check.end /= 2;
-    check.at_anchor = check.at_new_anchor = -1;
+    check.at_anchor = check.at_new_anchor = check.at_newest = -1; /* The records have no times. */
     (void)import_apply_check(&v->import, &v->now, partition, &check);
 }
 

@@ -10,7 +10,7 @@
 #include "transport/kafka/client.h"
 #include "transport/kafka/topics.h"
 
-enum { OFFSETS_QUESTIONS_MAX = 5 };
+enum { OFFSETS_QUESTIONS_MAX = 6 };
 
 struct offsets_query {
     struct dun_list_node node;

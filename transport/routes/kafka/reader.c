@@ -23,7 +23,15 @@ enum {
     BATCH = 1024
 };
 
-enum question { ASK_END, ASK_NEW_ANCHOR, ASK_END_AGAIN, ASK_ANCHOR, ASK_BEGIN, QUESTIONS };
+enum question {
+    ASK_END,
+    ASK_NEW_ANCHOR,
+    ASK_END_AGAIN,
+    ASK_ANCHOR,
+    ASK_BEGIN,
+    ASK_NEWEST,
+    QUESTIONS
+};
 
 struct read_partition {
     struct import_check check; /* the last one, or the one that is under way */
@@ -157,12 +165,13 @@ static void ask(struct route_reader *r, const struct route_moment *now, uint32_t
                                 .name = r->import.holder->route->topic,
                                 .partition = (int32_t)id,
                                 .leader = atomic_load(&r->topic->leaders[id]),
-                                .count = QUESTIONS,
+                                .count = p->check.newest_ms != 0 ? QUESTIONS : ASK_NEWEST,
                                 .questions = {[ASK_END] = RD_KAFKA_OFFSET_END,
                                               [ASK_NEW_ANCHOR] = (int64_t)p->check.new_anchor_ms,
                                               [ASK_END_AGAIN] = RD_KAFKA_OFFSET_END,
                                               [ASK_ANCHOR] = (int64_t)p->check.before.anchor_ms,
-                                              [ASK_BEGIN] = RD_KAFKA_OFFSET_BEGINNING},
+                                              [ASK_BEGIN] = RD_KAFKA_OFFSET_BEGINNING,
+                                              [ASK_NEWEST] = (int64_t)p->check.newest_ms},
                                 .life = r->life});
 }
 
@@ -215,15 +224,17 @@ static void take_answer(struct route_reader *r, const struct route_moment *now,
     p->is_asked = false;
     if (q->err != RD_KAFKA_RESP_ERR_NO_ERROR || q->answers[ASK_END] < 0 ||
         q->answers[ASK_END_AGAIN] < 0 || q->answers[ASK_BEGIN] < 0) {
+        import_fail_check(&r->import, now, id);
         fail(r, now, id, rd_kafka_err2str(q->err));
         return;
     }
     p->check.begin = q->answers[ASK_BEGIN];
-    /* A former leader may have answered from some question on. Its anchor holds only for its own log. */
+    /* If a former leader was asked for the new anchor, that holds only up to its own, lower end. */
     p->check.end =
         q->answers[q->answers[ASK_END_AGAIN] < q->answers[ASK_END] ? ASK_END_AGAIN : ASK_END];
     p->check.at_anchor = q->answers[ASK_ANCHOR];
     p->check.at_new_anchor = q->answers[ASK_NEW_ANCHOR];
+    p->check.at_newest = q->answers[ASK_NEWEST];
     p->end = (uint64_t)p->check.end;
     /* All records of a topic that has come later than the route are new. */
     bool is_whole =

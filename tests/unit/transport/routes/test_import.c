@@ -51,19 +51,23 @@ static void a_check_moves_the_position_only_for_a_loss(void **state)
 
 static void a_short_log_is_judged_by_a_later_check(void **state)
 {
-    enum { NEXT = 50, ANCHOR = 40, SHORT = 45, NONE = -1 };
+    enum { NEXT = 50, NEWEST = 48, ANCHOR = 40, SHORT = 45, NONE = -1 };
     static const struct {
         const char *log;
         uint64_t newest_ms;
-        int64_t end, at_new_anchor;
+        int64_t end, at_newest, at_new_anchor;
         uint64_t want;
-    } t[] = {{"was that of a former leader", 2000, NEXT, NONE, NEXT},
-             {"was that of a former leader, and has grown", 2000, 90, NEXT, NEXT},
-             {"was that of a former leader, with times out of order", 2000, 90, 10, NEXT},
-             {"was that of a former leader, with a clock ahead", 9500, 90, SHORT, NEXT},
-             {"is truncated", 2000, SHORT, NONE, SHORT},
-             {"is truncated, and has grown beyond the position", 2000, 90, SHORT, SHORT},
-             {"is truncated, and has grown before a new holder", 0, SHORT + 2, ANCHOR, SHORT}};
+    } t[] = {{"was a former leader's", 2000, NEXT, NEWEST, NONE, NEXT},
+             {"was a former leader's, and has grown", 2000, 90, NEWEST, NEXT, NEXT},
+             {"was a former leader's, and ends with a commit", 2000, NEXT, NEWEST, NEXT - 1, NEXT},
+             {"was a former leader's, with times out of order", 2000, 90, 42, 42, NEXT},
+             {"was a former leader's, and its anchor is up to date", 999, 90, SHORT, SHORT, NEXT},
+             {"was a former leader's, with a clock ahead", 9500, 90, NEWEST, SHORT, NEXT},
+             {"is truncated", 2000, SHORT, NONE, NONE, SHORT},
+             {"is refilled with younger records", 2000, 90, SHORT, SHORT, SHORT},
+             {"is refilled with older records", 2000, 90, NONE, NONE, SHORT},
+             {"is refilled with older and then younger records", 2000, 90, 70, 70, SHORT},
+             {"has grown since a new holder saw it", 0, SHORT + 2, NONE, ANCHOR, SHORT}};
     static const struct route route = {.name = "in", .imports = true};
     static const struct route_host host;
     static struct route_import in;
@@ -73,15 +77,23 @@ static void a_short_log_is_judged_by_a_later_check(void **state)
         struct route_moment now = {.now_ms = 1, .wall_ms = 9000};
         struct import_partition *p = &in.partitions[1];
         in.holder = &holder;
-        *p = (struct import_partition){{NEXT, ANCHOR, 1000}, .newest_ms = t[i].newest_ms};
+        *p = (struct import_partition){
+            {NEXT, ANCHOR, 1000}, .newest_ms = t[i].newest_ms, .newest_offset = NEWEST};
         struct import_check check = import_ask(&in, &now, 1);
         check.end = SHORT;
         check.at_anchor = ANCHOR;
         check.at_new_anchor = NONE;
         assert_false(import_apply_check(&in, &now, 1, &check));
-        assert_true(p->doubt_ms != 0 && !p->is_unsaved && holder.losses == 0);
         now.now_ms += IMPORT_SURE_MS;
+        import_fail_check(&in, &now, 1);
+        assert_false(import_apply_check(&in, &now, 1, &check));
+        assert_true(p->doubt_ms != 0 && !p->is_unsaved && holder.losses == 0);
+
+        now.now_ms += IMPORT_SURE_MS;
+        check = import_ask(&in, &now, 1);
         check.end = t[i].end;
+        check.at_anchor = ANCHOR;
+        check.at_newest = t[i].at_newest;
         check.at_new_anchor = t[i].at_new_anchor;
         bool has_moved = import_apply_check(&in, &now, 1, &check), is_loss = t[i].want != NEXT;
         if (has_moved != is_loss || holder.losses != is_loss || p->position.next != t[i].want ||
