@@ -5,6 +5,7 @@ import { startKafka } from '../lib/kafka.mjs';
 import { KafkaPath } from '../lib/kafka_path.mjs';
 import { channelOf, mqttClient } from '../lib/mqtt.mjs';
 import { range } from '../lib/mqtt_faults.mjs';
+import { strictCheck } from '../lib/open_faults.mjs';
 import { scratchDir, story } from '../lib/peers.mjs';
 import { holderOf, lossesReach, SOON, startRoutes } from '../lib/routes.mjs';
 import { until } from '../lib/wait.mjs';
@@ -102,6 +103,26 @@ story('a broker that still believes it leads makes an import repeat nothing', as
   await produce(topic, [5]);
   assert.deepEqual(await importedUpTo(peer, 5), range(6));
   assert.deepEqual(peer.log.filter((line) => line.includes(' route_loss ')), []);
+});
+
+story('a topic that is created again and filled during one check loses no record', async () => {
+  const topic = await kafka.createTopic('swift');
+  const path = await new KafkaPath().start(kafka.bootstrap);
+  const { peers: [peer] } = await startRoutes(path.bootstrap, { from_kafka: [importOf(topic, { start: 'oldest' })] }, { peers: 1, tree });
+  await produce(topic, range(5));
+  await importedUpTo(peer, 4);
+  path.delayBeginnings();
+  await until('the last question of a check waits', SOON, () => path.heldFrames > 0);
+  await kafka.deleteTopic(topic);
+  await until('the name is free', SOON, () => kafka.createTopic('swift'));
+  await produce(topic, range(15).slice(5));
+  path.open();
+  await lossesReach([peer], 'in', 1);
+  await produce(topic, [15]);
+  await importedUpTo(peer, 5);
+  const values = await importedUpTo(peer, 15);
+  assert.deepEqual(new Set(values), new Set(range(16)));
+  strictCheck('e2e/kafka_import/swift_refill', () => assert.deepEqual(values, range(16), `${values}`));
 });
 
 story('an import warns of the records with its own header that no export has put there', async () => {

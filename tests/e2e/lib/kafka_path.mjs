@@ -8,6 +8,7 @@ const LIST_OFFSETS = 2;
 const METADATA = 3;
 const LATEST = Buffer.alloc(8, 0xff); // The time -1 asks for a partition's end, and -2 for its beginning.
 const EARLIEST_BYTE = 0xfe;
+const EARLIEST = Buffer.from([...LATEST.subarray(1), EARLIEST_BYTE]);
 
 /** Calls @take with each request or response of @socket, length included. */
 function onFrames(socket, take) {
@@ -55,6 +56,15 @@ export class KafkaPath {
   /** Holds back further fetches. The broker still answers all else. */
   stall() {
     this.#state = 'stalled';
+  }
+
+  /** Holds back the questions for a partition's beginning. */
+  delayBeginnings() {
+    this.#state = 'beginnings';
+  }
+
+  get heldFrames() {
+    return this.#held.length;
   }
 
   /** The broker writes records, but its acknowledgements wait, and so does all that follows them. */
@@ -114,7 +124,8 @@ export class KafkaPath {
         this.offsetsAskedAt = performance.now();
         this.#makeStale(request);
       }
-      if (key === FETCH && this.#state === 'stalled') this.#held.push(() => broker.write(request));
+      const isDelayed = key === LIST_OFFSETS && this.#state === 'beginnings' && request.includes(EARLIEST);
+      if (isDelayed || (key === FETCH && this.#state === 'stalled')) this.#held.push(() => broker.write(request));
       else broker.write(request);
     });
     let late = false;
