@@ -111,6 +111,9 @@ story('a topic that is created again and filled during one check loses no record
   const { peers: [peer] } = await startRoutes(path.bootstrap, { from_kafka: [importOf(topic, { start: 'oldest' })] }, { peers: 1, tree });
   await produce(topic, range(5));
   await importedUpTo(peer, 4);
+  // Only a whole check after the import lets the peer tell this log from the next. A check takes five requests.
+  const asked = path.offsetRequests;
+  await until('a whole check has passed', SOON, () => path.offsetRequests > asked + 10);
   path.delayBeginnings();
   await until('the last question of a check waits', SOON, () => path.heldFrames > 0);
   await kafka.deleteTopic(topic);
