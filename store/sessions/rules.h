@@ -30,6 +30,7 @@
     X(EXPORT_SKIPS_FAILED, export_skips_failed, "an export goes on after a failed record")       \
     X(IMPORT_UNSAVED, import_unsaved, "a record is imported without its position")               \
     X(IMPORT_TRUSTS_STALE, import_trusts_stale, "one short answer makes an import go back")      \
+    X(IMPORT_UNANCHORED, import_unanchored, "an import's first records pass their anchor")       \
     X(IMPORT_OVERTAKES, import_overtakes, "a record is imported after a lost one")               \
     X(ROUTE_UNFENCED, route_unfenced, "a route's earlier holder goes on importing")              \
     X(IMPORT_IGNORES_TOPIC, import_ignores_topic, "a new topic is read from the old position")   \
@@ -188,6 +189,12 @@ static inline bool rules_route_refuses_skip(bool skips)
 static inline bool rules_import_doubts_new_loss(bool is_new)
 {
     return is_new && !DUN_MUTATE(MUTATION_IMPORT_TRUSTS_STALE);
+}
+
+/* The next holder would have a position but no anchor, and take any other log for the one that was read. */
+static inline bool rules_import_saves_first_anchor(bool is_first)
+{
+    return is_first && !DUN_MUTATE(MUTATION_IMPORT_UNANCHORED);
 }
 
 /* A frozen holder would import again what its successor has imported. */

@@ -33,7 +33,7 @@ void import_begin(struct route_import *in)
     }
     for (uint32_t i = 0; i < ROUTE_PARTITIONS_MAX; i++)
         in->partitions[i] = (struct import_partition){.position = saved[i]};
-    in->is_unsaved = false;
+    in->is_unsaved = in->has_first_anchor = false;
     in->bytes = in->bytes_after[0] = in->awaited = 0;
     dun_free(saved);
 }
@@ -52,7 +52,7 @@ static void save(struct route_import *in, const struct route_moment *now, uint64
         if (p->is_unsaved) route_position_write(&window, i, p->position);
         p->is_unsaved = false;
     }
-    in->is_unsaved = false;
+    in->is_unsaved = in->has_first_anchor = false;
     holder_save(in->holder, now,
                 (struct session_entry){.flags = flags, .window = dun_buf_view(&window)});
     note_submitted(in, window.len);
@@ -137,7 +137,9 @@ void import_record(struct route_import *in, const struct route_moment *now, uint
             "these headers, encode or shorten them\"",
             h->route->name, partition, (unsigned long long)offset);
     /* The message's position would pass a loss, or make a new route look as if it had saved all partitions. */
-    if (h->losses != 0 || (in->is_unsaved && h->view.state.partition_count == 0)) save(in, now, 0);
+    if (h->losses != 0 || (in->is_unsaved && h->view.state.partition_count == 0) ||
+        rules_import_saves_first_anchor(in->has_first_anchor))
+        save(in, now, 0);
     p->position.next = offset + 1;
     in->records++;
     holder_submit(h, &r.message,
@@ -157,7 +159,8 @@ struct import_check import_ask(const struct route_import *in, const struct route
 {
     const struct import_partition *p = &in->partitions[partition];
     /* The records' own times allow for a producer's clock, and leave the anchor of a quiet partition alone. */
-    uint64_t ms = p->newest_ms != 0 ? p->newest_ms + 1 : p->position.anchor_ms;
+    uint64_t ms = p->position.anchor != 0 ? p->position.anchor_ms : 0;
+    if (p->newest_ms != 0) ms = p->newest_ms + 1;
     if (ms == 0 || ms > now->wall_ms) ms = now->wall_ms;
     return (struct import_check){.before = p->position,
                                  .new_anchor_ms = ms,
@@ -184,6 +187,14 @@ static bool is_refilled(const struct import_partition *p, const struct import_ch
     bool anchor_lags =
         c->new_anchor_ms == c->newest_ms + 1 && c->new_anchor_ms != c->before.anchor_ms;
     return anchor_lags && c->at_new_anchor >= (int64_t)p->doubt_end && c->at_new_anchor <= newest;
+}
+
+bool import_awaits_anchor(const struct route_import *in, uint32_t partition)
+{
+    const struct import_partition *p = &in->partitions[partition];
+    /* The second check was asked after the records came. If it gives no anchor, their producer's clock is
+     * ahead, and they must not wait for ours. */
+    return p->position.anchor == 0 && p->checks_with_records < 2;
 }
 
 void import_fail_check(struct route_import *in, const struct route_moment *now, uint32_t partition)
@@ -215,7 +226,7 @@ bool import_apply_check(struct route_import *in, const struct route_moment *now,
         uint64_t other = next_in_other_log(check, has_younger);
         if (other < next) next = other;
         if (p->doubt_end < next) next = p->doubt_end; /* All later records have come since. */
-        p->newest_ms = 0;
+        p->newest_ms = p->checks_with_records = 0;
     } else if (next < begin && !check->is_read) {
         report_loss(in, now, partition, next, "Kafka has deleted records before they were imported",
                     "raise retention.ms of the topic");
@@ -224,8 +235,12 @@ bool import_apply_check(struct route_import *in, const struct route_moment *now,
     bool has_young = check->at_new_anchor >= 0 && check->at_new_anchor < check->end;
     p->position.anchor = has_young ? (uint64_t)check->at_new_anchor : end;
     p->position.anchor_ms = check->new_anchor_ms;
-    if (next != old.next || p->position.anchor != old.anchor ||
-        p->position.anchor_ms != old.anchor_ms)
+    p->checks_with_records = end != 0 ? p->checks_with_records + 1 : 0;
+    in->has_first_anchor |= old.anchor == 0 && p->position.anchor != 0;
+    /* The time of an empty log's anchor says nothing, and is new with each check. */
+    bool has_new_anchor = p->position.anchor != old.anchor ||
+                          (old.anchor != 0 && p->position.anchor_ms != old.anchor_ms);
+    if (next != old.next || has_new_anchor || partition >= in->count)
         import_place(in, partition, next);
     return is_other_log || next != old.next;
 }

@@ -18,6 +18,7 @@ struct import_partition {
     uint64_t newest_offset;         /* of the last of them that has this time */
     uint64_t doubt_ms;              /* since when the log seems changed; 0: it does not */
     uint64_t doubt_end;             /* where it ended then */
+    uint64_t checks_with_records;   /* in a row, of the present log */
     bool is_unsaved;
 };
 
@@ -27,6 +28,7 @@ struct route_import {
     struct import_partition partitions[ROUTE_PARTITIONS_MAX];
     uint32_t count; /* 0: the route is new, and import_place() must say where it begins */
     bool is_unsaved;
+    bool has_first_anchor;                          /* of some partition, and it is unsaved */
     uint64_t bytes, bytes_after[IMPORT_WINDOW_MAX]; /* submitted in all, and up to each number */
     uint64_t value_ttl_ms;
     bool announces_deletions;
@@ -67,6 +69,9 @@ struct import_check import_ask(const struct route_import *in, const struct route
  * partition's `doubt_ms` is set afterwards, import none of its records, and check again. */
 bool import_apply_check(struct route_import *in, const struct route_moment *now, uint32_t partition,
                         const struct import_check *check);
+/* Returns true while @partition's log cannot be told from another, as when it is empty. Import none of its
+ * records meanwhile, and none that were fetched meanwhile. */
+bool import_awaits_anchor(const struct route_import *in, uint32_t partition);
 /* Call it when a check gets no answer. */
 void import_fail_check(struct route_import *in, const struct route_moment *now, uint32_t partition);
 

@@ -92,6 +92,26 @@ story('a truncation at a takeover repeats nothing, although the topic was once m
   assert.deepEqual(await importedUpTo(others[0], 5), range(6));
 });
 
+story('a topic that is created again just after its first records is read from its beginning', async () => {
+  const topic = await kafka.createTopic('young');
+  const path = await new KafkaPath().start(kafka.bootstrap);
+  const { peers } = await startRoutes(path.bootstrap, { from_kafka: [importOf(topic, { start: 'oldest' })] }, { tree });
+  const holder = await holderOf(peers, 'in');
+  const others = peers.filter((peer) => peer !== holder);
+  await until('the empty log is read', SOON, () => path.fetches > 0);
+  const device = await mqttClient(holder);
+  await device.subscribe('in/all');
+  await Promise.all([produce(topic, range(5)), device.messages(1).then(() => path.cut())]);
+  await importedUpTo(others[0], 4);
+  await holder.kill();
+  await kafka.deleteTopic(topic);
+  await until('the name is free', SOON, () => kafka.createTopic('young'));
+  await produce(topic, range(15).slice(5));
+  path.open();
+  assert.deepEqual(await importedUpTo(others[0], 14), range(15));
+  assert.equal(await lossesReach(others, 'in', 1), 1);
+});
+
 story('a broker that still believes it leads makes an import repeat nothing', async () => {
   const topic = await kafka.createTopic('stale');
   const path = await new KafkaPath().start(kafka.bootstrap);
@@ -111,9 +131,6 @@ story('a topic that is created again and filled during one check loses no record
   const { peers: [peer] } = await startRoutes(path.bootstrap, { from_kafka: [importOf(topic, { start: 'oldest' })] }, { peers: 1, tree });
   await produce(topic, range(5));
   await importedUpTo(peer, 4);
-  // Only a whole check after the import lets the peer tell this log from the next. A check takes five requests.
-  const asked = path.offsetRequests;
-  await until('a whole check has passed', SOON, () => path.offsetRequests > asked + 10);
   path.delayBeginnings();
   await until('the last question of a check waits', SOON, () => path.heldFrames > 0);
   await kafka.deleteTopic(topic);

@@ -75,6 +75,9 @@ export class KafkaPath {
   /** The number of acknowledgements that delayAcks() has held back so far. */
   delayedAcks = 0;
 
+  /** The number of requests for records so far. */
+  fetches = 0;
+
   /** The number of requests for offsets so far, and performance.now() at the last. */
   offsetRequests = 0;
   offsetsAskedAt = 0;
@@ -119,6 +122,7 @@ export class KafkaPath {
     onFrames(peer, (request) => {
       const key = request.readInt16BE(4);
       asked.set(request.readInt32BE(8), key);
+      if (key === FETCH) this.fetches++;
       if (key === LIST_OFFSETS) {
         this.offsetRequests++;
         this.offsetsAskedAt = performance.now();

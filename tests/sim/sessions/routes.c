@@ -3,7 +3,8 @@
  * (2) No loss is reported without a cause, and no imported message is exported.
  * (3) Each record enters the tree exactly once, in its partition's order.
  * (4) An export that nobody holds is dropped after ROUTE_UNUSED_MS, and an import is kept.
- * (5) An export with a new filter keeps the backlog that matches it, and an import has a position in each topic. */
+ * (5) An export with a new filter keeps the backlog that matches it, and an import has a position in each topic.
+ * (6) A log that is replaced just after its first records is read from its beginning. */
 #include "tests/sim/sessions/stories.h"
 
 #include "base/alloc.h"
@@ -19,6 +20,7 @@
 #define ROOT "@t:"
 
 enum { VOTERS = 3, PARTITIONS = 3, OFFSETS = 1 << 13, FLIGHTS = 64, TICK_MS = 10, ROUNDS = 8 };
+enum { LAST = PARTITIONS - 1 }; /* The topic begins without this partition. */
 enum { AGED_MS = 12000 /* history_size spares younger messages */, PAYLOAD = 200 };
 enum way { EXPORT, IMPORT, WAYS };
 enum edition { USUAL, OTHER, EDITIONS };                     /* of the voters' file */
@@ -72,7 +74,9 @@ struct bridge {
         exported_edition; /* of a voter that starts, and of the export's last holder */
     bool has_changed, has_narrowed;
     bool checks_logs,
-        is_stale; /* A stale broker still answers as the leader, and lacks some records. */
+        is_stale;     /* A stale broker still answers as the leader, and lacks some records. */
+    bool is_replaced; /* The other topic's last partition has taken the place of the usual one's. */
+    uint64_t written_ms; /* the time of all records of the last partition; 0: they have none */
     uint16_t published, ends[EDITIONS * PARTITIONS];
     uint32_t partition_count;
     struct {
@@ -168,13 +172,27 @@ static bool lacks_key(const struct bridge *b, uint32_t offset)
     return b->cause == BAD_RECORDS && offset % 11 == 7;
 }
 
+static uint8_t log_of(const struct voter *v, uint32_t partition)
+{
+    enum edition edition = v->bridge->is_replaced && partition == LAST ? OTHER : v->edition;
+    return (uint8_t)(edition * PARTITIONS + partition);
+}
+
+static uint64_t time_of(const struct bridge *b, uint32_t partition)
+{
+    return partition == LAST ? b->written_ms : 0;
+}
+
 static void check_log(struct voter *v, uint32_t partition)
 {
     struct bridge *b = v->bridge;
     struct import_check check = import_ask(&v->import, &v->now, partition);
-    check.end = b->ends[v->edition * PARTITIONS + partition];
+    check.end = b->ends[log_of(v, partition)];
     if (b->is_stale) check.end /= 2;
-    check.at_anchor = check.at_new_anchor = check.at_newest = -1; /* The records have no times. */
+    uint64_t ms = time_of(b, partition);
+    check.at_anchor = ms != 0 && ms >= check.before.anchor_ms ? 0 : -1;
+    check.at_new_anchor = ms != 0 && ms >= check.new_anchor_ms ? 0 : -1;
+    check.at_newest = ms != 0 && ms >= check.newest_ms ? 0 : -1;
     (void)import_apply_check(&v->import, &v->now, partition, &check);
 }
 
@@ -188,9 +206,11 @@ static void fetch_records(struct voter *v)
         uint8_t partition = (uint8_t)world_draw(b->w, b->partition_count);
         if (b->checks_logs) check_log(v, partition);
         if (in->partitions[partition].doubt_ms != 0) continue;
-        struct payload p = {RECORD, (uint8_t)(v->edition * PARTITIONS + partition),
+        if (b->checks_logs && import_awaits_anchor(in, partition)) continue;
+        struct payload p = {RECORD, log_of(v, partition),
                             (uint16_t)in->partitions[partition].position.next};
-        struct route_record record = {.value = dun_slice(&p, sizeof p)};
+        struct route_record record = {.value = dun_slice(&p, sizeof p),
+                                      .time_ms = time_of(b, partition)};
         if (!lacks_key(b, p.number)) record.key = dun_slice(&"xyz"[partition], 1);
         if (p.number < b->ends[p.partition])
             import_record(in, &v->now, partition, p.number, &record);
@@ -560,6 +580,46 @@ static void stale_leaders(struct world *w)
     finish(b);
 }
 
+static uint32_t count_imported(struct bridge *b, uint8_t log)
+{
+    uint32_t count = 0;
+    for (uint32_t seq = 0; seq < OFFSETS; seq++) {
+        struct payload p = b->tree[seq].committed;
+        if (p.kind != RECORD || p.partition != log) continue;
+        EXPECT(b->w, p.number == count);
+        count++;
+    }
+    return count;
+}
+
+static void replaced_log(struct world *w)
+{
+    enum { NEW_LOG = OTHER * PARTITIONS + LAST };
+    struct bridge *b = start(w, NO_CAUSE, USUAL);
+    b->has_load = false;
+    b->checks_logs = true;
+    b->partition_count++;
+    run(b, 1000 + world_draw(w, 1000));
+    b->ends[LAST] = 5;
+    b->written_ms = wall_ms(w) - TICK_MS; /* A voter works with the time of its last look. */
+    for (uint32_t ms = 0; count_imported(b, LAST) == 0 && !w->failed; ms += TICK_MS) {
+        run(b, TICK_MS);
+        EXPECT(w, ms < 10000);
+    }
+    b->is_replaced = true;
+    b->ends[NEW_LOG] = 10;
+    b->written_ms = wall_ms(w);
+    for (struct voter *v = b->voters; v < b->voters + VOTERS; v++)
+        if (v->holders[IMPORT].holds) {
+            kill_voter(b, v, 0, false);
+            break;
+        }
+    run(b, 15000);
+    EXPECT(w, count_imported(b, NEW_LOG) == b->ends[NEW_LOG]);
+    EXPECT(w, view_at(b, 0, IMPORT).state.losses == 1);
+    finish(b);
+}
+
 /* The log that a backup lacks may have had messages for the export. */
 static void restored_routes(struct world *w)
 {
@@ -616,7 +676,7 @@ static void unused_export(struct world *w)
 bool sim_routes(bool trace)
 {
     return world_tell(routes_outlive_faults, 100, trace) && world_tell(restored_routes, 4, trace) &&
-           world_tell(stale_leaders, 4, trace);
+           world_tell(stale_leaders, 4, trace) && world_tell(replaced_log, 8, trace);
 }
 
 bool sim_changed_routes(bool trace)

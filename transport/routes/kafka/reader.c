@@ -96,9 +96,14 @@ static bool open_client(struct route_reader *r)
     return true;
 }
 
+static bool holds_record_of(const struct route_reader *r, uint32_t id)
+{
+    return r->held != NULL && (uint32_t)r->held->partition == id;
+}
+
 static void stop_reading(struct route_reader *r, uint32_t id)
 {
-    if (r->held != NULL && (uint32_t)r->held->partition == id) {
+    if (holds_record_of(r, id)) {
         rd_kafka_message_destroy(r->held);
         r->held = NULL;
     }
@@ -194,6 +199,7 @@ static void follow_check(struct route_reader *r, const struct route_moment *now,
     p->check.was_missing = times_missing != p->times_missing;
     p->check.is_read = p->is_read;
     p->times_missing = times_missing;
+    bool lacked_anchor = import_awaits_anchor(&r->import, id);
     if (import_apply_check(&r->import, now, id, &p->check)) {
         r->needs_client |= p->is_read || p->check.was_missing;
         stop_reading(r, id);
@@ -203,8 +209,10 @@ static void follow_check(struct route_reader *r, const struct route_moment *now,
         p->active_ms = now->now_ms;
         return;
     }
+    /* What was fetched without an anchor may be from another log than the one that has answered. */
+    if (lacked_anchor && (p->end != 0 || holds_record_of(r, id))) stop_reading(r, id);
     /* A slow broker's answer must still leave time to import. */
-    p->trusted_ms = now->now_ms + TRUST_MS;
+    p->trusted_ms = import_awaits_anchor(&r->import, id) ? 0 : now->now_ms + TRUST_MS;
     if (p->is_read) {
         notice_silence(r, now, id);
         return;

@@ -102,11 +102,47 @@ static void a_short_log_is_judged_by_a_later_check(void **state)
     }
 }
 
+/* Checks a log whose @end records all have the time @written_ms. */
+static void check_at(struct route_import *in, uint64_t wall_ms, int64_t end, uint64_t written_ms)
+{
+    const struct route_moment now = {.now_ms = wall_ms, .wall_ms = wall_ms};
+    struct import_check check = import_ask(in, &now, 0);
+    check.end = end;
+    check.at_anchor = end != 0 && written_ms >= check.before.anchor_ms ? 0 : -1;
+    check.at_new_anchor = end != 0 && written_ms >= check.new_anchor_ms ? 0 : -1;
+    assert_false(import_apply_check(in, &now, 0, &check));
+}
+
+static void first_records_wait_for_an_anchor_but_not_for_a_clock(void **state)
+{
+    static const struct {
+        uint64_t written_ms;
+        bool needs_second_check;
+        uint64_t anchor;
+    } t[] = {{2500, false, 5}, {3001, true, 5}, {9000, true, 0}};
+    static struct route_import in;
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        memset(&in, 0, sizeof in);
+        check_at(&in, 1000, 0, 0);
+        assert_true(in.is_unsaved && in.count == 1);
+        in.is_unsaved = false;
+        check_at(&in, 2000, 0, 0);
+        assert_true(import_awaits_anchor(&in, 0) && !in.is_unsaved);
+        check_at(&in, 3000, 5, t[i].written_ms);
+        assert_int_equal(import_awaits_anchor(&in, 0), t[i].needs_second_check);
+        check_at(&in, 3200, 5, t[i].written_ms);
+        assert_false(import_awaits_anchor(&in, 0));
+        assert_int_equal(in.partitions[0].position.anchor, t[i].anchor);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_check_moves_the_position_only_for_a_loss),
         cmocka_unit_test(a_short_log_is_judged_by_a_later_check),
+        cmocka_unit_test(first_records_wait_for_an_anchor_but_not_for_a_clock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
