@@ -7,7 +7,7 @@
 # shellcheck shell=bash
 
 KAFKA_VERSIONS='4.3.1 3.9.2' # the first is the default; SCRAM with Debian's librdkafka needs the second
-KAFKA_COPY=org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
+KAFKA_COPY=org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
 KAFKA_JVM=(-Xms64m -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable -Xlog:all=error:stderr)
 KAFKA_READY_S=120 # a machine may be busy with the whole test suite
 
@@ -49,7 +49,7 @@ kafka_get() (
     fi
     [[ -d $home/formatted ]] || kafka_rehearse "$1" || kafka_failed 69 "$1" "Kafka $1 does not run here: $why" 1
     strict=()
-    [[ $(javac -version 2>&1) != *'javac 17'* ]] || strict=(-Werror) # a newer javac than Debian 12's may warn about more
+    [[ ! $(javac -version 2>&1) =~ javac\ (17|25) ]] || strict=(-Werror) # Another version may warn about more.
     [[ $home/tool/KafkaTool.class -nt tests/kafka/KafkaTool.java ]] ||
         javac -Xlint:all "${strict[@]}" -cp "$home/libs/*" -d "$home/tool" tests/kafka/KafkaTool.java >&2 ||
         kafka_die 69 "tests/kafka/KafkaTool.java does not compile; javac says why above."

@@ -6,7 +6,7 @@
 const OUTCOMES = { refused: 'was refused', unknown: 'may or may not have taken effect', partial: 'took effect in part' };
 
 export class ApiError extends Error {
-  /** @param {string} method @param {keyof OUTCOMES} outcome @param {string} reason @param {Details} details */
+  /** @param {string} method @param {keyof typeof OUTCOMES} outcome @param {string} reason @param {Details} details */
   constructor(method, outcome, reason, details = {}) {
     super(`${method}${details.channel ? ` for ${JSON.stringify(details.channel)}` : ''} ${OUTCOMES[outcome]}: ${reason}`);
     this.name = 'ApiError';

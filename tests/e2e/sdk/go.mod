@@ -1,6 +1,6 @@
 module dunlin/tests/e2e/sdk
 
-go 1.25.0
+go 1.27.0
 
 require github.com/centrifugal/centrifuge-go v0.12.1
 

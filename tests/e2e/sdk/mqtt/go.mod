@@ -1,6 +1,6 @@
 module dunlin/tests/e2e/sdk/mqtt
 
-go 1.25.0
+go 1.27.0
 
 require github.com/eclipse/paho.mqtt.golang v1.5.2
 

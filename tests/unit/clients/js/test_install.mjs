@@ -62,10 +62,10 @@ function installAndUse(app, ...spec) {
   cpSync(new URL('types.ts', import.meta.url), join(app, 'types.ts'));
   cpSync(new URL('server_types.ts', import.meta.url), join(app, 'server_types.ts'));
   const options = ['--strict', '--noEmit', '--skipLibCheck', '--target', 'es2022', '--lib', 'es2022', '--types', 'react'];
-  const compile = (...args) => run(app, process.execPath, join(tools, 'typescript/bin/tsc'), ...options, ...args);
+  const compile = (compiler, ...args) => run(app, process.execPath, join(tools, compiler, 'bin/tsc'), ...options, ...args);
   writeFileSync(join(app, 'required.cts'), REQUIRING_TYPES);
-  compile('--module', 'node16', 'server_types.ts', 'types.ts', 'required.cts');
-  compile('--module', 'commonjs', '--moduleResolution', 'node10', 'required.cts');
+  for (const compiler of ['typescript', 'typescript-5']) compile(compiler, '--module', 'node16', 'server_types.ts', 'types.ts', 'required.cts');
+  compile('typescript-5', '--module', 'commonjs', '--moduleResolution', 'node10', 'required.cts');
   return join(app, 'node_modules/dunlin-client');
 }
 
