@@ -10,7 +10,7 @@ enum { KIND_LAYOUT = 'l', KIND_ALL = 'a', KIND_HIDES_HASH = 'h', EPOCH_SIZE = 8 
 const struct store_namespace part_namespace = {
     .name = "+", .history_size = 32768, .history_ttl_ms = 30000, .history_meta_ttl_ms = 60000};
 
-static const char digits[16] = "0123456789abcdef";
+static const char digits[] = "0123456789abcdef";
 
 struct dun_slice part_name(const struct part *p, uint8_t out[DUN_CHANNEL_MAX])
 {
@@ -28,7 +28,7 @@ bool part_parse(struct dun_slice name, struct part *out)
     if (!part_is_name(name)) return false;
     uint8_t kind = name.data[2];
     const char *high = memchr(digits, name.data[3], PARTS_MAX >> 4);
-    const char *low = memchr(digits, name.data[4], sizeof digits);
+    const char *low = memchr(digits, name.data[4], sizeof digits - 1);
     if (high == NULL || low == NULL) return false;
     *out =
         (struct part){.pattern = dun_slice(name.data + PART_PREFIX_LEN, name.len - PART_PREFIX_LEN),

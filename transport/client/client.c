@@ -177,14 +177,15 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 static void use_target(struct client *c, const struct client_target *to)
 {
-    const struct client_server *server = &c->servers.list[to->server];
+    /* Without this copy, GCC 16 warns that the two fields of @c may overlap. */
+    const struct client_server server = c->servers.list[to->server];
     char ip[INET6_ADDRSTRLEN];
     c->target = *to;
     client_address_print(&to->address, ip, sizeof ip);
     if (c->places.names[to->server].numeric) {
-        (void)snprintf(c->url, sizeof c->url, "%s", server->url);
+        (void)snprintf(c->url, sizeof c->url, "%s", server.url);
     } else {
-        (void)snprintf(c->url, sizeof c->url, "%s (%s)", server->url, ip);
+        (void)snprintf(c->url, sizeof c->url, "%s (%s)", server.url, ip);
     }
 }
 
