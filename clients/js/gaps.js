@@ -12,6 +12,8 @@ const text = (bytes = new Uint8Array()) =>
 
 class Reader {
   constructor(bytes = []) {
+    // A field may hold a number where the schema has a message, and Uint8Array would take that for a length.
+    if (typeof bytes === 'number') bytes = [];
     this.rest = bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
   }
 

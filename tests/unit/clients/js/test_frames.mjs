@@ -23,6 +23,12 @@ test('frames end where their length or newline says', () => {
   assert.throws(() => new Frames(true).push(new Uint8Array(6).fill(255)), RangeError);
 });
 
+test('a number in the place of a message is passed over', () => {
+  const reply = [5 << 3, ...new Array(7).fill(255), 1];
+  const session = [(5 << 3) | 2, 3, (9 << 3) | 2, 1, 's'.charCodeAt(0)];
+  assert.equal(sessionOf(concat([[reply.length], reply, [session.length], session]))?.session, 's');
+});
+
 test('random bytes give the same frames in any pieces', () => {
   const random = chance(1);
   for (let i = 0; i < 1000; i++) {
