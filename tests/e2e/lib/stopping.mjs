@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http from 'node:http';
+import net from 'node:net';
 import { api, request } from './http.mjs';
 import { connected } from './raw.mjs';
 import { until, within } from './wait.mjs';
@@ -14,6 +15,17 @@ export async function keptAlive(peer) {
   const agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
   assert.equal((await request(`${peer.url}/readyz`, { agent })).status, 200);
   return agent;
+}
+
+/** A connection that has had one response. It is in no agent, because an agent hides how a free socket ends. */
+async function idleSocket(peer) {
+  const { hostname, port } = new URL(peer.url);
+  const socket = net.connect(port, hostname);
+  socket.write(`GET /readyz HTTP/1.1\r\nHost: ${hostname}\r\n\r\n`);
+  const [response] = await within('the response', 5000, once(socket, 'data'));
+  assert.match(`${response}`, /^HTTP\/1.1 200 /);
+  assert.doesNotMatch(`${response}`, /connection: close/i);
+  return socket.resume();
 }
 
 export const refusesConnections = (peer) =>
@@ -33,9 +45,8 @@ function publishWithoutPause(raw, publish) {
 /** Stops @peer, which must serve HTTP and WebSocket publishes to @channel meanwhile. Returns the offsets of the former. */
 export async function stopWhilePublishing(peer, channel) {
   const publish = { channel, data: { n: 0 } };
-  const [unused, ...pool] = await Promise.all(Array.from({ length: 5 }, () => keptAlive(peer)));
-  const [unusedSocket] = await until('the connection is idle', 5000, () => Object.values(unused.freeSockets)[0]);
-  const unusedEnds = once(unusedSocket, 'end'); // rejects on a reset
+  const pool = await Promise.all(Array.from({ length: 4 }, () => keptAlive(peer)));
+  const unusedEnds = once(await idleSocket(peer), 'end'); // rejects on a reset
   const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connected(peer)));
   const [busy, ...quiet] = clients;
   publishWithoutPause(busy, publish);
