@@ -97,7 +97,7 @@ story('SNI, Host and the certificate check go by the name, and a dispatcher with
   assert.equal(await (await run(NAME, fetch)).text(), `${NAME} ${NAME}:${port}`);
   await assert.rejects(run('other.localhost', fetch), ({ cause }) => cause.code === 'ERR_TLS_CERT_ALTNAME_INVALID');
 
-  const key = Symbol.for('undici.globalDispatcher.1');
+  const key = [2, 1].map((version) => Symbol.for(`undici.globalDispatcher.${version}`)).find((each) => globalThis[each]);
   const [usual, lookup] = [globalThis[key], dns.lookup];
   assert.throws(() => run(NAME, () => assert.fail()));
   assert.ok(globalThis[key] === usual && dns.lookup === lookup);
