@@ -675,8 +675,9 @@ static void unused_export(struct world *w)
 
 bool sim_routes(bool trace)
 {
-    return world_tell(routes_outlive_faults, 100, trace) && world_tell(restored_routes, 4, trace) &&
-           world_tell(stale_leaders, 4, trace) && world_tell(replaced_log, 8, trace);
+    /* The short stories come first, so that their mutations are found soon. */
+    return world_tell(stale_leaders, 4, trace) && world_tell(replaced_log, 8, trace) &&
+           world_tell(routes_outlive_faults, 100, trace) && world_tell(restored_routes, 4, trace);
 }
 
 bool sim_changed_routes(bool trace)
