@@ -145,6 +145,32 @@ story('a topic that is created again and filled during one check loses no record
   strictCheck('e2e/kafka_import/swift_refill', () => assert.deepEqual(values, range(16), `${values}`));
 });
 
+story('a topic that is created again while no voter runs is reported, whatever its timestamps', async () => {
+  const names = ['ahead', 'backdated', 'unread'];
+  const topics = await Promise.all(names.map((name) => kafka.createTopic(name)));
+  const [ahead, backdated, unread] = topics;
+  const routes = names.map((name, i) => importOf(topics[i], { name, start: 'oldest' }));
+  const { peers: [peer] } = await startRoutes(kafka.bootstrap, { from_kafka: routes }, { peers: 1, tree, config: { store: { dir: scratchDir() } } });
+  await produce(ahead, [0], { time: Date.now() + 600_000 });
+  await produce(backdated, [1]);
+  for (const value of [0, 1]) await importedUpTo(peer, value);
+  await peer.terminate();
+  await produce(unread, [2]);
+  for (const [i, name] of names.entries()) {
+    await kafka.deleteTopic(topics[i]);
+    await until('the name is free', SOON, () => kafka.createTopic(name));
+  }
+  await produce(ahead, [10, 11]);
+  await produce(backdated, [20, 21], { time: Date.now() - 600_000 });
+  await produce(unread, [30, 31]);
+  await peer.start().ready(SOON);
+  for (const value of [11, 21, 31]) await importedUpTo(peer, value);
+  for (const name of names) {
+    const isReported = peer.log.some((line) => line.includes(` route_loss route=${name} `));
+    strictCheck('e2e/kafka_import/unseen_successor', () => assert.ok(isReported, `no loss is reported for the topic ${name}`));
+  }
+});
+
 story('an import warns of the records with its own header that no export has put there', async () => {
   const [alarms, commands] = [await kafka.createTopic('alarms'), await kafka.createTopic('commands')];
   const { peers: [peer] } = await startRoutes(kafka.bootstrap, {
