@@ -56,7 +56,7 @@ packages_have_apt || packages_first+=(prometheus) # with apt, packages_prometheu
 # For the second tier. gcc brings its own sanitizer runtimes; clang's are for fuzzing and a second opinion.
 packages_test=(
     "${packages_first[@]}"
-    clang libclang-rt-dev gcovr spin
+    clang libclang-rt-dev spin
     libhttp-parser-dev # the releases that the upgrade tests build know no llhttp
     netcat-openbsd nftables nginx libnginx-mod-stream
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
@@ -100,7 +100,7 @@ packages_here() {
     local p
     for p in "$@"; do
         case $p in
-        clang | clang-format | clang-tidy | vagrant | gcovr | shellcheck | spin | curl | python3 | npm)
+        clang | clang-format | clang-tidy | vagrant | shellcheck | spin | curl | python3 | npm)
             command -v "$p" >/dev/null && continue
             ;;
         nodejs) command -v node >/dev/null && continue ;;
