@@ -262,6 +262,22 @@ static bool outlives_reset(const struct session *s)
     return s->proto->client && s->proto->half_open && s->phase == SESSION_OPEN;
 }
 
+/* Closing with unread input would reset the connection, and the client could lose the reason why its
+ * handshake has failed. So the connection stays for a moment, but it takes nobody's place: it gives its
+ * address's share back, and is the first to be closed when room is needed. */
+static void linger(struct conn *c)
+{
+    struct conns *cs = conns_of(c);
+    conns_give_share(&c->session);
+    dun_list_remove(&c->node);
+    dun_list_prepend(&cs->guests, &c->node);
+    leave_queue(c, queue_of(c, false));
+    c->spared = c->stream.answered = false;
+    dun_list_prepend(&cs->beginning.list, &c->use);
+    cs->beginning.count++;
+    session_finish(&c->session, CONN_LINGER_S);
+}
+
 static void read_once(struct conn *c)
 {
     struct conns *cs = conns_of(c);
@@ -281,6 +297,8 @@ static void read_once(struct conn *c)
         s->certified = c->stream.certified;
         session_receive(s, cs->read, len);
         if (c->guest && s->extra->in.len == 0) move_to_last_guest(c);
+    } else if (e == DUN_E_DENIED) {
+        linger(c);
     } else if (e == DUN_E_CLOSED && (session_owes(s) || await_room(c))) {
         c->ended = true;
     } else if (e != DUN_E_MORE) {

@@ -31,6 +31,7 @@ enum {
     CONN_READ_MAX = 64 * 1024,
     CONN_NEW_INPUTS = 3, /* of a WebSocket: the handshake, connect, subscribe */
     CONN_BEGINNING_MAX = 1024,
+    CONN_LINGER_S = 5,  /* for a client to close after its handshake has failed */
     CONN_WARM_MAX = 32, /* connections that keep their buffers: see touch() */
     CONN_REST_S = 1     /* after it the stream gives memory back */
 };

@@ -26,6 +26,7 @@ struct stream {
     int fd;                        /* non-blocking */
     bool begun : 1;                /* the handshake of TLS is complete */
     bool answered : 1;             /* the server has sent its part of the handshake */
+    bool failed : 1;               /* the handshake has failed, so input is discarded */
     bool partial;                  /* the ops' own */
     bool certified;                /* as in struct session */
     bool holds;                    /* it has input that did not fit in; the socket will not tell */
@@ -34,7 +35,7 @@ struct stream {
 struct stream_ops {
     /* Reads up to @max bytes, and may change the stream's ops. If it has more, it sets `holds`, as
      * only the socket tells when more comes. Errors: DUN_E_MORE nothing is there yet; DUN_E_CLOSED
-     * the client has ended its side; DUN_E_IO. */
+     * the client has ended its side; DUN_E_DENIED the handshake has just failed; DUN_E_IO. */
     dun_err (*read)(struct stream *s, uint8_t *to, size_t max, size_t *len);
     /* Writes @count pieces, or as much of them as the socket takes now. The next call has to begin
      * with the bytes that were left. Errors: DUN_E_IO. */

@@ -55,11 +55,12 @@ static struct dun_ip client_ip(const struct stream *s)
 
 static dun_err fail(struct stream *s)
 {
-    if (!s->begun) {
-        tls_server_failed(ssl_of(s), client_ip(s));
-        if (ERR_GET_REASON(ERR_peek_error()) == SSL_R_HTTP_REQUEST) answer_plain(s->fd);
-    }
-    return DUN_E_IO;
+    tls_server_failed(ssl_of(s), client_ip(s));
+    if (ERR_GET_REASON(ERR_peek_error()) == SSL_R_HTTP_REQUEST) answer_plain(s->fd);
+    tls_server_end(ssl_of(s));
+    s->state = NULL;
+    s->failed = true;
+    return DUN_E_DENIED;
 }
 
 /* DUN_OK: it is complete. */
@@ -127,10 +128,18 @@ const char *stream_find_revoked(const struct stream *s)
 
 /* ---- input ---- */
 
+static dun_err discard_input(struct stream *s, uint8_t *to, size_t max)
+{
+    size_t len;
+    dun_err e = stream_tcp.read(s, to, max, &len);
+    return e == DUN_OK ? DUN_E_MORE : e;
+}
+
 static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
 {
     size_t all = 0, n;
     int e = 1;
+    if (s->failed) return discard_input(s, to, max);
     ERR_clear_error();
     if (!s->begun) {
         dun_err begun = begin(s);

@@ -1,11 +1,13 @@
 // TLS for clients: which versions and certificates, reloading, and tickets that any peer takes.
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import net from 'node:net';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import tls from 'node:tls';
 import { disconnectAll, Record, sdkClient } from '../lib/client.mjs';
 import { dunlin, dunlind, pick } from '../lib/env.mjs';
@@ -201,6 +203,43 @@ story('plain HTTP is told what is wrong, and garbage harms nobody', async () => 
   }
   await until('they are counted', 5000, async () => (await metric(n1, 'tls_failed_total')) > failed);
   await call(n1, 'publish', { channel: 'calm', data: 1 });
+});
+
+story('a client that is still sending learns why its handshake has failed', async () => {
+  const body = Buffer.alloc(16 << 20); // more than the sockets hold
+  for (const [start, reason] of [
+    [`POST /api/publish HTTP/1.1\r\nHost: h\r\nContent-Length: ${body.length}\r\n\r\n`, /^HTTP\/1.1 400 .*speaks TLS/s],
+    [Buffer.from([22, 3, 1, 0, 4, 1, 0, 0, 0]), /^15030.000202..$/], // an empty ClientHello gets a fatal alert
+  ]) {
+    // Like many HTTP clients, this one reads nothing until it has sent all, so a reset would hide the reason.
+    const socket = net.connect({ port: n1.ports.client, host: '127.0.0.1', allowHalfOpen: true });
+    socket.write(start);
+    await within('all is sent', 15_000, once(socket.end(body), 'finish'));
+    const reply = await within('the peer ends its side', 15_000, buffer(socket));
+    assert.match(reply.toString(typeof start === 'string' ? 'utf8' : 'hex'), reason);
+  }
+});
+
+story('a failed handshake soon ends, and locks nobody out meanwhile', async () => {
+  const port = await freePort();
+  const settings = [`proxy_protocol=127.0.0.1:${port}`, 'trusted_addresses=127.0.0.1,192.0.2.9', 'max_per_address=2'];
+  const { peers: [peer] } = await startCluster({ peers: 1, tls: local, extra: settings.flatMap((s) => ['--set', `client.${s}`]) });
+  async function dial(from) {
+    const socket = net.connect({ port, host: '127.0.0.1', allowHalfOpen: true });
+    await new Promise((resolve) => socket.write(`PROXY TCP4 ${from} 192.0.2.2 1000 443\r\n`, resolve));
+    return socket;
+  }
+  const held = [];
+  for (const from of ['192.0.2.1', '192.0.2.1', '192.0.2.9']) {
+    const socket = await dial(from);
+    socket.write('GET / HTTP/1.1\r\n\r\n');
+    await within('the peer ends its side', 15_000, once(socket.resume(), 'end'));
+    held.push(socket);
+  }
+  (await within('the handshake', 10_000, shake(peer, { socket: await dial('192.0.2.1') }))).destroy();
+  // Only a write shows that the peer has closed. A trusted address's silent connection would stay for minutes.
+  const writer = setInterval(() => held.forEach((socket) => socket.destroyed || socket.write('more')), 100);
+  await within('all are cut off', 30_000, Promise.all(held.map((socket) => once(socket, 'error')))).finally(() => clearInterval(writer));
 });
 
 story('a storm of handshakes that never end loses its oldest, and nobody else', async () => {

@@ -99,10 +99,67 @@ static void a_client_with_many_requests_takes_turns(void **state)
     fx_destroy(f);
 }
 
+static dun_err fail_or_wait(struct stream *s, uint8_t *to, size_t max, size_t *len)
+{
+    return s->failed ? DUN_E_DENIED : take_input(s, to, max, len);
+}
+
+/* Returns the client's end of a new connection, from which the worker has read once. */
+static int begin_handshake(struct conns *cs, bool fails)
+{
+    static const struct stream_ops ops = {
+        .read = fail_or_wait, .writev = keep_output, .shut = shut, .rest = shut, .close = close_fd};
+    int fds[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+    struct stream stream = {.ops = &ops, .fd = fds[0], .answered = true, .failed = fails};
+    assert_int_equal(conns_open(cs, stream, &protocol_admin, &(struct conn_from){0}, NULL), DUN_OK);
+    assert_true(conns_read_next(cs));
+    conns_write(cs);
+    return fds[1];
+}
+
+static bool is_closed(int fd)
+{
+    char byte;
+    return read(fd, &byte, 1) == 0;
+}
+
+static void a_failed_handshake_makes_room_before_an_older_one(void **state)
+{
+    (void)state;
+    for (int by_count = 0; by_count < 2; by_count++) {
+        struct fx *f = fx_create();
+        struct conns *cs = dun_calloc(1, sizeof *cs);
+        uv_loop_t loop;
+        assert_int_equal(uv_loop_init(&loop), 0);
+        cs->uv = &loop;
+        cs->hub = &f->hub;
+        /* Either the connections or the handshakes have room for two. */
+        cs->max = by_count ? 2 : 3;
+        cs->beginning.count = by_count ? 0 : CONN_BEGINNING_MAX - 2;
+        int older = begin_handshake(cs, false);
+        int failed = begin_handshake(cs, true);
+        assert_false(is_closed(failed));
+        int newer = begin_handshake(cs, false);
+        assert_true(is_closed(failed));
+        assert_false(is_closed(older) || is_closed(newer));
+        assert_int_equal(cs->spared.count, 0);
+        conns_close(cs);
+        uv_run(&loop, UV_RUN_DEFAULT);
+        assert_int_equal(uv_loop_close(&loop), 0);
+        close(older);
+        close(failed);
+        close(newer);
+        dun_free(cs);
+        fx_destroy(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_with_many_requests_takes_turns),
+        cmocka_unit_test(a_failed_handshake_makes_room_before_an_older_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
