@@ -307,6 +307,7 @@ static size_t recv_upgrade(struct client_session *s)
     if (res.status == 503) hint = " (the peer is not ready, is drained or is shutting down)";
     if (res.status == 404) hint = " (no /connection/websocket there; is it the client port?)";
     if (res.status == 403) hint = " (origin or address not allowed)";
+    if (res.status == 400) hint = " (if that port has TLS, write https://)";
     client_session_end(s, false, res.status, "it answered the WebSocket upgrade with HTTP %d%s",
                        res.status, hint);
     s->end.away_ms = client_retry_after_ms(&res);

@@ -164,6 +164,11 @@ story('the tool speaks TLS, and only to a peer that it trusts', async () => {
   sub.child.kill('SIGKILL');
   const wary = tool('pub', 'tool', '1', '--ca', named.cert);
   await until('it says why not', 20_000, () => wary.stderr.includes('its certificate is refused'));
+  for (const args of [['pub', 'tool', '1'], ['sub', 'tool'], ['history', 'tool']]) {
+    const plain = run(dunlin, [...args, '--server', `http://${n2.clientAddr}`]);
+    await until(`${args[0]} names the remedy`, 20_000, () => plain.stderr.includes('has TLS, write https://'));
+    plain.child.kill('SIGKILL');
+  }
 });
 
 story('a renegotiation is refused', async () => {
