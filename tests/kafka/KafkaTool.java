@@ -71,6 +71,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 public final class KafkaTool {
     private static final int REQUEST_MS = 20_000;
+    private static final int ATTEMPT_MS = REQUEST_MS / 4; // A frozen broker must leave time to ask another.
     private static final ObjectMapper JSON = new ObjectMapper();
 
     // ---- arguments ----
@@ -165,7 +166,9 @@ public final class KafkaTool {
         if (admin == null) {
             Map<String, Object> config = new HashMap<>(client);
             config.put("default.api.timeout.ms", REQUEST_MS);
-            config.put("request.timeout.ms", REQUEST_MS / 4);
+            config.put("request.timeout.ms", ATTEMPT_MS);
+            // The client notices that an attempt is late only when its thread wakes, as it does for new metadata.
+            config.put("metadata.max.age.ms", 1000);
             admin = Admin.create(config);
         }
         return admin;
@@ -498,6 +501,7 @@ public final class KafkaTool {
         config.put("enable.auto.commit", false);
         config.put("auto.offset.reset", "none");
         config.put("default.api.timeout.ms", REQUEST_MS);
+        config.put("request.timeout.ms", ATTEMPT_MS);
         config.putAll(more);
         return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     }
