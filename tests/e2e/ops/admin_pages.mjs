@@ -1,6 +1,7 @@
 // Web pages of other origins cannot read the admin port, nor metrics and status at the client port,
 // nor the channels of an insecure peer.
 import assert from 'node:assert/strict';
+import dns from 'node:dns';
 import { eventStream, request } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -12,6 +13,17 @@ const URLS = [
   ...['/', '/metrics'].map((path) => peer.url + path),
 ];
 const BROWSER = { 'User-Agent': 'Mozilla/5.0 (X11; Linux x86_64)', 'Accept-Language': 'en' };
+const AS_NODE = { 'accept-language': '*', 'user-agent': 'node' };
+
+const { lookup } = dns;
+dns.lookup = (name, ...rest) => lookup(name === 'peer.example' ? '127.0.0.1' : name, ...rest);
+
+/** The status that this Node's own fetch gets by a public name. Its headers differ from those for an address. */
+async function fetchByName(address, method) {
+  const response = await fetch(Object.assign(new URL(address), { hostname: 'peer.example' }), { method });
+  await response.body?.cancel();
+  return response.status;
+}
 
 /** The names are only headers: every request goes to the peer's loopback address. */
 async function expect(status, headers, method) {
@@ -53,6 +65,15 @@ story('programs may use any name', async () => {
   await expect(200, { Host, 'User-Agent': 'Mozilla/5.0 (compatible; a monitor)' });
   await expect(200, { Host, 'User-Agent': 'Mozilla/5.0 (Windows NT 10.0; Microsoft Windows 10.0.20348; en-US) PowerShell/7.4.6' });
   await expect(200, { Host, 'User-Agent': 'node', 'Accept-Language': '*', 'Sec-Fetch-Mode': 'cors' });
+  await expect(200, { host: Host, connection: 'keep-alive', ...AS_NODE });
+  for (const url of URLS) for (const method of ['GET', 'HEAD']) assert.equal(await fetchByName(url, method), 200, `${method} ${url}`);
+});
+
+story("a page cannot pass for Node's fetch, directly or through a balancer", async () => {
+  const host = 'rebound.example:7948';
+  await expect(403, { Host: host, Connection: 'keep-alive', ...AS_NODE });
+  await expect(403, { host, ...AS_NODE, connection: 'close' });
+  await expect(403, { host, connection: 'keep-alive', ...BROWSER });
 });
 
 story('an insecure peer gives no channel to a rebound page, and still serves programs by any name', async () => {
@@ -79,6 +100,7 @@ story('an insecure peer gives no channel to a rebound page, and still serves pro
   await expectOf(streams, 200, { ...BROWSER, Host, Origin: 'https://www.app.example' });
   await expectOf(streams, 200, { Host, 'User-Agent': 'curl/8' });
   await expectOf(streams, 200, { Host, 'User-Agent': 'node', 'Accept-Language': '*', 'Sec-Fetch-Mode': 'cors' });
+  for (const path of streams) assert.equal(await fetchByName(open.url + path), 200, path);
   await expectOf(['/readyz'], 200, { ...BROWSER, Host });
   const app = { Host, 'User-Agent': 'App/1 CFNetwork/1490', 'Accept-Language': 'en' };
   assert.equal((await request(`${open.url}/api/channels`, { ...posted, headers: app })).status, 200);

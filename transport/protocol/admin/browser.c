@@ -23,17 +23,27 @@ static bool names_browser(struct dun_slice agent)
            memmem(agent.data, agent.len, shell, strlen(shell)) == NULL;
 }
 
+/* Node's fetch() has two marks that a page cannot forge. One is Sec-Fetch-Mode without
+ * Sec-Fetch-Site, but Node 26 leaves it out over plain HTTP. The other is that a request begins with
+ * "host" and "connection" in lower case. Browsers capitalise both, and a balancer that lowers the
+ * case of names, such as HAProxy, removes Connection or puts it last. */
+static bool is_node_fetch(const struct http_request *req)
+{
+    const struct http_headers *h = &req->headers;
+    return has_header(req, "Sec-Fetch-Mode") ||
+           (h->count >= 2 && dun_slice_is(h->at[0].name, "host") &&
+            dun_slice_is(h->at[1].name, "connection"));
+}
+
 /* Prometheus, balancers and the tool may use any name, so only browsers are held to the known ones.
- * Some browsers let a page change User-Agent, but it cannot remove Accept-Language. Node's fetch()
- * sends that too, with Sec-Fetch-Mode alone, which a page can neither set nor separate from
- * Sec-Fetch-Site. */
+ * Some browsers let a page change User-Agent, but it cannot remove Accept-Language. */
 static bool is_browser(const struct http_request *req)
 {
     struct dun_slice agent = {0};
     (void)http_find(&req->headers, "User-Agent", &agent);
     if (names_browser(agent)) return true;
     if (has_header(req, "Origin") || has_header(req, "Sec-Fetch-Site")) return true;
-    return has_header(req, "Accept-Language") && !has_header(req, "Sec-Fetch-Mode");
+    return has_header(req, "Accept-Language") && !is_node_fetch(req);
 }
 
 static bool is_origin_of(struct dun_slice origin, struct dun_slice host)
