@@ -215,7 +215,7 @@ void proto_http_refuse_page(struct session *s, const struct http_request *req,
     if (cause == HUB_PAGE_OPERATOR) text = "pages of other origins may not read this\n";
     if (cause == HUB_PAGE_HOST)
         text = "a browser may not use this host name; use the peer's IP address, "
-               "or add this page's origin to client.allowed_origins\n";
+               "or add this URL's origin to client.allowed_origins\n";
     (void)http_find(&req->headers, "Origin", &origin);
     (void)http_find(&req->headers, "Host", &host);
     counter_add(&h->counters, COUNTER_FOREIGN, 1);
