@@ -102,6 +102,8 @@
     X(LOSS_KEEPS_EPOCH, loss_keeps_epoch, "a peer gives up its commits under the same epoch")      \
     X(IDLE_CLOCK_JUMPS, idle_clock_jumps, "an idle group's clock is turned back in one step")      \
     X(FOUNDERS_CLOCK, founders_clock, "a deposed first primary's wall clock stays in force")       \
+    X(COPY_KEEPS_CLOCK, copy_keeps_clock, "a peer that copies a log keeps its later clock")        \
+    X(ERA_FORGETS_CLOCK, era_forgets_clock, "a new era ignores the time that its voters counted")  \
     X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -383,6 +385,12 @@ static inline uint32_t rules_clocks_that_agree(uint32_t majority)
     return DUN_MUTATE(MUTATION_ONE_CLOCK_TRIMS) ? 1 : majority;
 }
 
+/* K5. The clock of a peer that has @voted for a new era counts there, although it has yet to enter it. */
+static inline bool rules_era_inherits_clock(bool voted)
+{
+    return voted && !DUN_MUTATE(MUTATION_ERA_FORGETS_CLOCK);
+}
+
 /* ---- what clients rely on ---- */
 
 /* When a voter was last in contact: it had a packet that we sent at @echo_ms. That we heard it, at
@@ -484,6 +492,13 @@ static inline bool rules_clock_is_provisional(uint64_t head)
 static inline bool rules_idle_clock_turns(void)
 {
     return !DUN_MUTATE(MUTATION_IDLE_CLOCK_JUMPS);
+}
+
+/* A peer takes the clock that comes with a log even if its own is later. By its own clock, the
+ * messages in that log would look older than they are. */
+static inline bool rules_copy_sets_clock_back(void)
+{
+    return !DUN_MUTATE(MUTATION_COPY_KEEPS_CLOCK);
 }
 
 /* ---- edges ---- */

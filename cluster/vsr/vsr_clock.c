@@ -99,7 +99,11 @@ void vsr_clock_heard(struct vsr *v, const struct wire_frame *f)
 void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
 {
     if (!unsure) {
-        if (source_ms > vsr_clock(v)) vsr_clock_follow(v, source_ms);
+        /* A new primary does not set the group's clock back by the time that a frame travels. */
+        bool just_late = v->fetch.kind == VSR_FETCH_START && !v->clock_unsure &&
+                         source_ms + CLOCK_DELAY_MS >= vsr_clock(v);
+        if (source_ms > vsr_clock(v) || (!just_late && rules_copy_sets_clock_back()))
+            vsr_clock_follow(v, source_ms);
         be_sure(v);
     } else if (!vsr_has_memory(v)) {
         /* The source's guess must not count twice. */
@@ -107,6 +111,12 @@ void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
         v->clock_unsure = true;
         v->down_ms = guess_ms > vsr_clock(v) ? guess_ms - vsr_clock(v) : 0;
     }
+}
+
+static bool counts_our_time(const struct vsr *v, const struct vsr_peer *p)
+{
+    bool voted = p->view.era == v->log_view.era && p->log_view.era == v->lineage.era;
+    return p->log_view.era == v->log_view.era || rules_era_inherits_clock(voted);
 }
 
 /* The latest time that most of the peers, and a quorum, take to have come. 0: too few have said. A
@@ -120,7 +130,7 @@ static uint64_t agreed_ms(const struct vsr *v)
         const struct vsr_peer *p = &v->peers[i];
         if (!p->valid || p->clock_ms == 0) continue;
         uint64_t ms = p->clock_ms + (shared->now_ms - p->state_ms);
-        if (!is_guess(v, p->clock_unsure, p->head) && p->log_view.era == v->log_view.era) return ms;
+        if (!is_guess(v, p->clock_unsure, p->head) && counts_our_time(v, p)) return ms;
         if (p->status != VSR_RECOVERING && ms > informed_ms) informed_ms = ms;
         uint32_t at = count++;
         for (; at > 0 && guesses[at - 1] < ms; at--)
@@ -139,8 +149,8 @@ static uint64_t floor_ms(const struct vsr *v)
     uint64_t ms = vsr_clock(v);
     for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         const struct vsr_peer *p = &v->peers[i];
-        if (p->valid && p->log_view.era == v->log_view.era &&
-            !rules_clock_is_provisional(p->head) && p->clock_floor_ms > ms)
+        if (p->valid && counts_our_time(v, p) && !rules_clock_is_provisional(p->head) &&
+            p->clock_floor_ms > ms)
             ms = p->clock_floor_ms;
     }
     return ms;

@@ -74,6 +74,8 @@ static const struct sim_schedule stories[] = {
     {"restore_skips_voter", sim_restore_skips_voter},
     {"restore_at_minority", sim_restore_at_minority},
     {"wrong_clock", sim_wrong_clock},
+    {"expired_before_era", sim_expired_before_era},
+    {"later_clock_returns", sim_later_clock_returns},
     {"upgrade_waits_for_all", sim_upgrade_waits_for_all},
     {"upgrade_outlives_faults", sim_upgrade_outlives_faults},
     {"upgrade_level_by_level", sim_upgrade_level_by_level},

@@ -245,3 +245,74 @@ bool sim_wrong_clock(bool trace)
 {
     return world_tell(wrong_clock, 12, trace);
 }
+
+enum { SHORT_TTL_MS = 20000 };
+
+/* Voters whose messages soon expire, with wall clocks that an operator can set back. */
+static void start_short_lived(struct world *w, const char *voters, uint32_t directories)
+{
+    static const struct store_namespace ns = {
+        .name = "", .history_size = 1000, .history_ttl_ms = SHORT_TTL_MS};
+    static const char *const names[] = {"n1", "n2", "n3", "n4", "n5"};
+    struct host_file file = {
+        .voters = voters, .join = "012", .namespaces = &ns, .namespace_count = 1};
+    for (uint32_t i = 0; i < strlen(voters); i++) {
+        file.name = names[i];
+        file.directory = i < directories;
+        w->hosts[i].wall_ahead_ms = WORLD_TTL_MS;
+        world_start(w, i, file);
+    }
+    EXPECT(w, world_until_ready(w, "012", 10000) && world_publish_all(w, 0, "old"));
+    world_run(w, 3000);
+}
+
+static void set_clocks_back(struct world *w)
+{
+    for (uint32_t i = 0; i < HOSTS; i++)
+        w->hosts[i].wall_ahead_ms = 0;
+}
+
+/* Two of five voters have files, so the next start is a new era. One of them has outlived the
+ * other, and has seen the messages expire. */
+static void expired_before_era(struct world *w)
+{
+    start_short_lived(w, "12345", 2);
+    world_crash(w, "0234");
+    world_run(w, 2 * SHORT_TTL_MS);
+    world_stop(w, 1);
+    set_clocks_back(w);
+    world_restart(w, "01234");
+    EXPECT(w, world_until_ready(w, "01234", 30000));
+    for (uint32_t i = 0; i < 5; i++)
+        EXPECT(w, world_report(w, i).ready && world_count(w, i, "old") == 0);
+}
+
+bool sim_expired_before_era(bool trace)
+{
+    return world_tell(expired_before_era, 6, trace);
+}
+
+/* n3 outlives the others, who start again without it. So its clock is ahead of the group's when it
+ * returns, and it reaches only one of them. */
+static void later_clock_returns(struct world *w)
+{
+    start_short_lived(w, "123", 3);
+    world_crash(w, "01");
+    world_run(w, 2 * SHORT_TTL_MS);
+    bool restarts = world_draw(w, 2);
+    if (restarts) world_stop(w, 2);
+    world_cut(w, "2", "01", true);
+    set_clocks_back(w);
+    world_restart(w, "01");
+    EXPECT(w, world_until_ready(w, "01", 10000) && world_publish_all(w, 0, "new"));
+    world_cut(w, "2", "1", false);
+    if (restarts) world_restart(w, "2");
+    world_run(w, 3000);
+    world_cut(w, "2", "0", false);
+    EXPECT(w, world_until_ready(w, "012", 10000) && world_count(w, 2, "new") == WORLD_CHANNELS);
+}
+
+bool sim_later_clock_returns(bool trace)
+{
+    return world_tell(later_clock_returns, 6, trace);
+}

@@ -37,6 +37,8 @@ bool sim_started_alone(bool trace);
 bool sim_rolled_back(bool trace);
 bool sim_view_starts_twice(bool trace);
 bool sim_wrong_clock(bool trace);
+bool sim_expired_before_era(bool trace);
+bool sim_later_clock_returns(bool trace);
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
 bool sim_upgrade_level_by_level(bool trace);
