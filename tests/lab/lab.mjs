@@ -112,9 +112,11 @@ export class Lab {
 
   /** A record a machine. */
   status() {
-    const entries = this.#inUse().map(async (name) => {
+    // plugged() blocks, so it must not run while a peer's time for an answer passes.
+    const cables = this.#inUse().map((name) => [name, this.net.plugged(name) ? 'plugged' : 'cut']);
+    const entries = cables.map(async ([name, cable]) => {
       const { address } = MACHINES[name];
-      const record = { name, address, cable: this.net.plugged(name) ? 'plugged' : 'cut' };
+      const record = { name, address, cable };
       const main = this.#main(name);
       if (main === undefined) return record;
       const { state, pid } = main;

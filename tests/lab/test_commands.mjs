@@ -2,7 +2,8 @@
 // mistakes, and that nothing is left.
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { until } from '../e2e/lib/wait.mjs';
 
@@ -47,6 +48,21 @@ function inside() {
   assert.match(on('client', 'dunlin', 'status', '--server', 'dunlin.test'), /^node1 +ready /m);
   assert.match(on('host', 'ip', 'address'), /192\.168\.56\.1\/24/);
   assert.equal(run('--name', one, 'exec', 'client', 'sh', '-c', 'exit 5').status, 5);
+}
+
+/** On a busy host, `ip` is slow. That must not count against the time that a peer has for its answer. */
+function slowHost() {
+  const folder = mkdtempSync(`${tmpdir()}/lab-`);
+  const { PATH } = process.env;
+  const slow = `#!/bin/sh\n[ "$1" != -json ] || sleep 0.6\nPATH='${PATH}:/usr/sbin:/sbin' exec ip "$@"\n`;
+  writeFileSync(`${folder}/ip`, slow, { mode: 0o755 });
+  process.env.PATH = `${folder}:${PATH}`;
+  try {
+    expect(0, /^node1 .* ready$/m, '--name', one, 'status');
+  } finally {
+    process.env.PATH = PATH;
+    rmSync(folder, { recursive: true });
+  }
 }
 
 function harm() {
@@ -120,6 +136,7 @@ try {
   await new Promise((resolve) => owner.once('exit', resolve));
   expect(0, new RegExp(`removing the lab ${two}`), '--name', one, 'up');
   assert.equal(left(two), false);
+  slowHost();
   harm();
   await restarts();
   await edge();
