@@ -104,6 +104,7 @@
     X(FOUNDERS_CLOCK, founders_clock, "a deposed first primary's wall clock stays in force")       \
     X(COPY_KEEPS_CLOCK, copy_keeps_clock, "a peer that copies a log keeps its later clock")        \
     X(ERA_FORGETS_CLOCK, era_forgets_clock, "a new era ignores the time that its voters counted")  \
+    X(ABSENT_CLOCK_COUNTS, absent_clock_counts, "a peer's clock ages entries that it has missed")  \
     X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -389,6 +390,13 @@ static inline uint32_t rules_clocks_that_agree(uint32_t majority)
 static inline bool rules_era_inherits_clock(bool voted)
 {
     return voted && !DUN_MUTATE(MUTATION_ERA_FORGETS_CLOCK);
+}
+
+/* K5. A peer's clock says nothing of the age of a log that ends at @head, if that log is of another
+ * view than the peer's own and goes beyond its @commit. */
+static inline bool rules_clock_is_outdated(bool same_view, uint64_t commit, uint64_t head)
+{
+    return !same_view && commit < head && !DUN_MUTATE(MUTATION_ABSENT_CLOCK_COUNTS);
 }
 
 /* ---- what clients rely on ---- */

@@ -12,7 +12,9 @@
  *     clock has run on (K5). Until then nothing ages by it. What any of those peers had counted
  *     before it stopped is no guess, so a message that had expired there stays expired.
  * (4) The first primary starts it at its wall clock, but may be deposed before the others hear of
- *     that. So it is provisional until the log has an entry after the founding one. */
+ *     that. So it is provisional until the log has an entry after the founding one.
+ * (5) A primary may have added less downtime than an absent peer has counted. By that peer's clock,
+ *     the entries that it has missed would look too old. So its clock is only a guess. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -53,14 +55,19 @@ void vsr_clock_entry(struct vsr *v, uint64_t time_ms)
     set(v, time_ms);
 }
 
+/* Sets the clock back to the newest entry. It may also have been right, so it remains as a guess. */
+static void doubt(struct vsr *v)
+{
+    v->down_ms += vsr_clock(v) - v->entry_ms;
+    v->clock_unsure = true;
+    set(v, v->entry_ms);
+}
+
 void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms)
 {
     if (rules_clock_is_provisional(after_op) && time_ms + CLOCK_DELAY_MS < vsr_clock(v)) {
-        /* Our clock may also be right, and the entry old. So it remains as a guess, as in (3). */
-        v->down_ms += vsr_clock(v) - time_ms;
-        v->clock_unsure = true;
         v->entry_ms = time_ms;
-        set(v, time_ms);
+        doubt(v);
     }
     vsr_clock_entry(v, time_ms);
 }
@@ -96,6 +103,15 @@ void vsr_clock_heard(struct vsr *v, const struct wire_frame *f)
     be_sure(v);
 }
 
+void vsr_clock_before_copy(struct vsr *v)
+{
+    const struct vsr_fetch *t = &v->fetch;
+    bool same_view = !v->seed && vsr_view_cmp(v->log_view, t->log_view) == 0;
+    if (t->source_clock_unsure && vsr_has_memory(v) && v->entry_ms != 0 &&
+        rules_clock_is_outdated(same_view, v->commit, t->stage.head))
+        doubt(v);
+}
+
 void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
 {
     if (!unsure) {
@@ -116,7 +132,9 @@ void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
 static bool counts_our_time(const struct vsr *v, const struct vsr_peer *p)
 {
     bool voted = p->view.era == v->log_view.era && p->log_view.era == v->lineage.era;
-    return p->log_view.era == v->log_view.era || rules_era_inherits_clock(voted);
+    if (p->log_view.era != v->log_view.era && !rules_era_inherits_clock(voted)) return false;
+    bool same_view = !p->seed && vsr_view_cmp(p->log_view, v->chosen_log_view) >= 0;
+    return !rules_clock_is_outdated(same_view, p->commit, v->log.head);
 }
 
 /* The latest time that most of the peers, and a quorum, take to have come. 0: too few have said. A
@@ -131,6 +149,7 @@ static uint64_t agreed_ms(const struct vsr *v)
         if (!p->valid || p->clock_ms == 0) continue;
         uint64_t ms = p->clock_ms + (shared->now_ms - p->state_ms);
         if (!is_guess(v, p->clock_unsure, p->head) && counts_our_time(v, p)) return ms;
+        if (!shared->fresh[i]) continue; /* an old report would only repeat our own guess */
         if (p->status != VSR_RECOVERING && ms > informed_ms) informed_ms = ms;
         uint32_t at = count++;
         for (; at > 0 && guesses[at - 1] < ms; at--)

@@ -298,6 +298,7 @@ static void finish(struct vsr *v)
         vsr_loss_found(v, t->peer);
         return;
     }
+    vsr_clock_before_copy(v);
     if (installs) take_snapshot(v);
     take_entries(v);
     vsr_stream_in_drop(v);

@@ -183,6 +183,7 @@ void vsr_view_lead(struct vsr *v)
 void vsr_view_start(struct vsr *v)
 {
     DUN_ASSERT(v->status != VSR_NORMAL);
+    v->chosen_log_view = v->log_view;
     if (vsr_promised(v)) {
         vsr_era_start(v);
         return;

@@ -76,6 +76,7 @@ static const struct sim_schedule stories[] = {
     {"wrong_clock", sim_wrong_clock},
     {"expired_before_era", sim_expired_before_era},
     {"later_clock_returns", sim_later_clock_returns},
+    {"later_clock_at_start", sim_later_clock_at_start},
     {"upgrade_waits_for_all", sim_upgrade_waits_for_all},
     {"upgrade_outlives_faults", sim_upgrade_outlives_faults},
     {"upgrade_level_by_level", sim_upgrade_level_by_level},

@@ -292,27 +292,58 @@ bool sim_expired_before_era(bool trace)
     return world_tell(expired_before_era, 6, trace);
 }
 
-/* n3 outlives the others, who start again without it. So its clock is ahead of the group's when it
- * returns, and it reaches only one of them. */
-static void later_clock_returns(struct world *w)
+/* n3 outlives the others, who start again without it. So its clock is ahead of the group's, and it
+ * lacks the new messages. It is cut off, and may be stopped. */
+static void outlive_and_miss(struct world *w)
 {
     start_short_lived(w, "123", 3);
     world_crash(w, "01");
     world_run(w, 2 * SHORT_TTL_MS);
-    bool restarts = world_draw(w, 2);
-    if (restarts) world_stop(w, 2);
+    if (world_draw(w, 2)) world_stop(w, 2);
     world_cut(w, "2", "01", true);
     set_clocks_back(w);
     world_restart(w, "01");
     EXPECT(w, world_until_ready(w, "01", 10000) && world_publish_all(w, 0, "new"));
+}
+
+static void expect_new_messages(struct world *w)
+{
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    world_run(w, 2000);
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "new") == WORLD_CHANNELS);
+}
+
+/* At first, n3 reaches only one of the others. */
+static void later_clock_returns(struct world *w)
+{
+    outlive_and_miss(w);
     world_cut(w, "2", "1", false);
-    if (restarts) world_restart(w, "2");
+    if (w->hosts[2].node == NULL) world_restart(w, "2");
     world_run(w, 3000);
     world_cut(w, "2", "0", false);
-    EXPECT(w, world_until_ready(w, "012", 10000) && world_count(w, 2, "new") == WORLD_CHANNELS);
+    expect_new_messages(w);
 }
 
 bool sim_later_clock_returns(bool trace)
 {
     return world_tell(later_clock_returns, 6, trace);
+}
+
+/* The others start once more, one or both at first. So no clock of theirs has run on. */
+static void later_clock_at_start(struct world *w)
+{
+    outlive_and_miss(w);
+    world_crash(w, "01");
+    world_cut(w, "2", "01", false);
+    if (w->hosts[2].node == NULL) world_restart(w, "2");
+    world_restart(w, world_draw(w, 2) ? "01" : "1");
+    world_run(w, 3000);
+    if (w->hosts[0].node == NULL) world_restart(w, "0");
+    expect_new_messages(w);
+}
+
+bool sim_later_clock_at_start(bool trace)
+{
+    return world_tell(later_clock_at_start, 12, trace);
 }

@@ -39,6 +39,7 @@ bool sim_view_starts_twice(bool trace);
 bool sim_wrong_clock(bool trace);
 bool sim_expired_before_era(bool trace);
 bool sim_later_clock_returns(bool trace);
+bool sim_later_clock_at_start(bool trace);
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
 bool sim_upgrade_level_by_level(bool trace);
