@@ -166,10 +166,10 @@ struct vsr {
     uint64_t start_op;          /* and its head; 0,0 when not known */
     /* The group's clock (vsr_clock.c): clock_ms when ours showed clock_at_ms. */
     uint64_t clock_ms, clock_at_ms, clock_slew_ms;
-    uint64_t clock_began_at_ms; /* ours, when we first had one of the group */
-    bool clock_unsure;          /* it may lack the time in which the cluster was down, */
-    uint64_t down_ms;           /* which is this long by our wall clock */
-    uint64_t entry_ms;          /* time of the newest entry */
+    uint64_t clock_began_at_ms;      /* ours, when we first had one of the group */
+    bool clock_unsure;               /* it may lack the time in which the cluster was down, */
+    uint64_t down_ms;                /* which is this long by our wall clock */
+    uint64_t entry_ms;               /* time of the newest entry */
     struct vsr_view chosen_log_view; /* of the log with which we last began to lead */
     struct vsr_fetch fetch;
     struct roster roster;
@@ -393,7 +393,7 @@ void vsr_clock_entry(struct vsr *v, uint64_t time_ms); /* an entry of @time_ms i
 void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms);
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms); /* the primary's clock shows @time_ms */
 uint64_t vsr_clock_guess(const struct vsr *v);          /* with the downtime that we believe in */
-void vsr_clock_heard(struct vsr *v, const struct wire_frame *f);       /* a STATE of the primary */
+void vsr_clock_heard(struct vsr *v, const struct wire_frame *f); /* a STATE of the primary */
 void vsr_clock_before_copy(struct vsr *v); /* our log is about to take what a fetch has brought */
 void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure); /* a fetch has ended */
 void vsr_clock_settle(struct vsr *v); /* primary: adds the downtime, if enough peers have said it */
