@@ -105,6 +105,7 @@
     X(COPY_KEEPS_CLOCK, copy_keeps_clock, "a peer that copies a log keeps its later clock")        \
     X(ERA_FORGETS_CLOCK, era_forgets_clock, "a new era ignores the time that its voters counted")  \
     X(ABSENT_CLOCK_COUNTS, absent_clock_counts, "a peer's clock ages entries that it has missed")  \
+    X(SILENT_PEER_GUESSES, silent_peer_guesses, "a peer's old report confirms a downtime")         \
     X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -384,6 +385,12 @@ static inline bool rules_loss_changes_epoch(void)
 static inline uint32_t rules_clocks_that_agree(uint32_t majority)
 {
     return DUN_MUTATE(MUTATION_ONE_CLOCK_TRIMS) ? 1 : majority;
+}
+
+/* K5. We continue a silent peer's last report by our own clock, so it would only repeat our guess. */
+static inline bool rules_guess_counts(bool heard_lately)
+{
+    return heard_lately || DUN_MUTATE(MUTATION_SILENT_PEER_GUESSES);
 }
 
 /* K5. The clock of a peer that has @voted for a new era counts there, although it has yet to enter it. */

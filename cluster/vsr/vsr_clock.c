@@ -149,7 +149,7 @@ static uint64_t agreed_ms(const struct vsr *v)
         if (!p->valid || p->clock_ms == 0) continue;
         uint64_t ms = p->clock_ms + (shared->now_ms - p->state_ms);
         if (!is_guess(v, p->clock_unsure, p->head) && counts_our_time(v, p)) return ms;
-        if (!shared->fresh[i]) continue; /* an old report would only repeat our own guess */
+        if (!rules_guess_counts(shared->fresh[i])) continue;
         if (p->status != VSR_RECOVERING && ms > informed_ms) informed_ms = ms;
         uint32_t at = count++;
         for (; at > 0 && guesses[at - 1] < ms; at--)
