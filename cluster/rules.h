@@ -106,6 +106,7 @@
     X(ERA_FORGETS_CLOCK, era_forgets_clock, "a new era ignores the time that its voters counted")  \
     X(ABSENT_CLOCK_COUNTS, absent_clock_counts, "a peer's clock ages entries that it has missed")  \
     X(SILENT_PEER_GUESSES, silent_peer_guesses, "a peer's old report confirms a downtime")         \
+    X(CUT_ENTRY_HOLDS_CLOCK, cut_entry_holds_clock, "a discarded entry keeps a clock ahead")       \
     X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -514,6 +515,13 @@ static inline bool rules_idle_clock_turns(void)
 static inline bool rules_copy_sets_clock_back(void)
 {
     return !DUN_MUTATE(MUTATION_COPY_KEEPS_CLOCK);
+}
+
+/* A deposed primary may have dated entries later than its successor's clock shows. Once those are cut
+ * from its log, they no longer keep it from following that clock. */
+static inline bool rules_clock_forgets_cut_entries(void)
+{
+    return !DUN_MUTATE(MUTATION_CUT_ENTRY_HOLDS_CLOCK);
 }
 
 /* ---- edges ---- */

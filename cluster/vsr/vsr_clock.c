@@ -74,6 +74,12 @@ void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms)
 
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms)
 {
+    if (time_ms != 0 && time_ms < v->entry_ms && rules_clock_forgets_cut_entries()) {
+        const struct vsr_log *log = &v->log;
+        uint64_t last_ms =
+            log->head >= log->first ? vsr_log_at(log, log->head)->time_ms : log->before_ms;
+        if (last_ms != 0) v->entry_ms = last_ms;
+    }
     if (time_ms != 0) set(v, time_ms > v->entry_ms ? time_ms : v->entry_ms);
 }
 

@@ -395,7 +395,7 @@ void vsr_clock_follow(struct vsr *v, uint64_t time_ms); /* the primary's clock s
 uint64_t vsr_clock_guess(const struct vsr *v);          /* with the downtime that we believe in */
 void vsr_clock_heard(struct vsr *v, const struct wire_frame *f); /* a STATE of the primary */
 void vsr_clock_before_copy(struct vsr *v); /* our log is about to take what a fetch has brought */
-void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure); /* a fetch has ended */
+void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure); /* with a peer's log */
 void vsr_clock_settle(struct vsr *v); /* primary: adds the downtime, if enough peers have said it */
 uint64_t vsr_clock_stamp(struct vsr *v); /* primary: time of a new entry */
 void vsr_clock_tick(struct vsr *v);      /* at the primary */

@@ -232,7 +232,9 @@ void vsr_view_join(struct vsr *v, uint32_t from)
         ours = v->commit;
     /* A log that began in another view may differ from ours. @from compares them before it answers. */
     if (ours == p->start_op && vsr_view_cmp(p->start_view, v->log_view) == 0) {
+        bool cuts = ours < v->log.head;
         vsr_log_truncate(&v->log, ours);
+        if (cuts) vsr_clock_copied(v, p->clock_ms, p->clock_unsure);
         vsr_view_enter(v, v->view, p->start_view, p->start_op);
         vsr_backup_commit(v, p->commit);
         return;
