@@ -393,6 +393,7 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
         now.view == had->view && now.era == had->era && now.log_era == had->log_era &&
         now.op == had->op)
         return; /* as after the last step: most are */
+    if (sim_config_founds_too_late(s, p, group, &now)) return;
     struct sim_group *g = &s->groups[group];
     bool seal_step =
         now.sealing != had->sealing || (now.log_view ^ had->log_view) >> VSR_VIEW_NUMBER_BITS != 0;

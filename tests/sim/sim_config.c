@@ -285,6 +285,21 @@ static void note_brief_view(struct sim_config *c, const struct sim_peer *p, uint
     if (now->member && strcmp(c->roster.names[seat], p->name) == 0) c->view_max = now->log_view;
 }
 
+/* A candidate can get its votes after the voters have founded a cluster without it. Nobody joins its
+ * own founding, which has taken no operation. The run's end checks that it joins the others. */
+bool sim_config_founds_too_late(const struct sim *s, const struct sim_peer *p, uint32_t group,
+                                const struct node_group *now)
+{
+    const struct sim_config *newest = sim_config_newest(s, group);
+    if (!s->o.candidates || newest == NULL || now->log_era >= newest->era || now->log_era == 0 ||
+        now->commit > 1 || now->roster->quorum == 1 ||
+        find(&s->groups[group], now->log_era, 1) != NULL)
+        return false;
+    for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+        if (q != p && q->had[group].log_era == now->log_era) return false;
+    return true;
+}
+
 void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
                       const struct node_group *now)
 {
