@@ -295,9 +295,11 @@ bool sim_config_founds_too_late(const struct sim *s, const struct sim_peer *p, u
         now->commit > 1 || now->roster->quorum == 1 ||
         find(&s->groups[group], now->log_era, 1) != NULL)
         return false;
+    uint32_t gone = 0;
     for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
-        if (q != p && q->had[group].log_era == now->log_era) return false;
-    return true;
+        gone += q != p && roster_is_member(now->roster, q->name, q->id) &&
+                q->had[group].log_era == newest->era;
+    return gone + 1 == now->roster->count;
 }
 
 void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
