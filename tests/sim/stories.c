@@ -56,6 +56,7 @@ static const struct sim_schedule stories[] = {
     {"edge_follows_restart", sim_edge_follows_restart},
     {"names_differ", sim_names_differ},
     {"founder_dies", sim_founder_dies},
+    {"deposed_founder", sim_deposed_founder},
     {"foundings_race", sim_foundings_race},
     {"existing", sim_existing},
     {"single_founder_returns", sim_single_founder_returns},

@@ -33,6 +33,37 @@ bool sim_founder_dies(bool trace)
     return world_tell(founder_dies, 40, trace);
 }
 
+/* A first primary's wall clock is far ahead, but it is deposed before the others hear of that. Its
+ * files still have that time when all crash, just after a group's first message. */
+static void deposed_founder(struct world *w)
+{
+    static const char *const hosts[] = {"0", "1", "2"};
+    uint32_t ahead = world_draw(w, 3), other = (ahead + 1) % 3;
+    w->hosts[ahead].wall_ahead_ms = 2 * WORLD_TTL_MS;
+    world_start_voters(w, "012",
+                       (struct host_file){.voters = "123", .join = "012", .directory = true});
+    if (until_founded(w, 3) == ahead) return; /* the cluster begins at its time */
+    for (uint32_t i = 0; i < 3; i++)
+        w->cut[ahead][i][NODE_REPLICATION] = true;
+    world_run(w, 300);
+    world_cut(w, hosts[ahead], "012", true);
+    world_run(w, 5000);
+    world_cut(w, hosts[ahead], "012", false);
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    EXPECT(w, world_publish(w, other, world_draw(w, WORLD_CHANNELS), "m"));
+    world_crash(w, "012");
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    world_run(w, 2000);
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "m") == 1);
+}
+
+bool sim_deposed_founder(bool trace)
+{
+    return world_tell(deposed_founder, 300, trace);
+}
+
 static uint64_t era_of(const struct world *w, uint32_t host)
 {
     struct node_group g;

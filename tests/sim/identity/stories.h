@@ -13,6 +13,7 @@ bool sim_names_differ(bool trace);
 
 /* foundings.c */
 bool sim_founder_dies(bool trace);
+bool sim_deposed_founder(bool trace);
 bool sim_foundings_race(bool trace);
 bool sim_existing(bool trace);
 bool sim_single_founder_returns(bool trace);
