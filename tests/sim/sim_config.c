@@ -180,6 +180,13 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
         /* The second cluster has an epoch and a history of its own. */
         if (sim_loss_barred(s)) s->loss_excused = true;
     }
+    if (sim_loss_barred(s) && !s->formed && s->o.candidates && !is_settled(old) &&
+        !roster_same_names(&old->roster, now->roster)) {
+        sim_fail_named(s, "founder_cut_off",
+                       "%s founds group %u with other founders, beside a first one that is cut off",
+                       p->name, group);
+        s->loss_excused = true;
+    }
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);
     if (sim_loss_barred(s) && founds_while_all_are_down(s, group, now, old)) {
