@@ -78,6 +78,7 @@ static const struct sim_schedule stories[] = {
     {"expired_before_era", sim_expired_before_era},
     {"later_clock_returns", sim_later_clock_returns},
     {"later_clock_at_start", sim_later_clock_at_start},
+    {"open_downtime_comes_late", sim_downtime_comes_late},
     {"upgrade_waits_for_all", sim_upgrade_waits_for_all},
     {"upgrade_outlives_faults", sim_upgrade_outlives_faults},
     {"upgrade_level_by_level", sim_upgrade_level_by_level},

@@ -347,3 +347,22 @@ bool sim_later_clock_at_start(bool trace)
 {
     return world_tell(later_clock_at_start, 12, trace);
 }
+
+/* As above, but n2's wall clock is corrected, and n3's was right all along. So a majority confirms
+ * the downtime that the group had left out, which the new messages have not lived through. */
+static void downtime_comes_late(struct world *w)
+{
+    outlive_and_miss(w);
+    world_crash(w, "012");
+    world_cut(w, "2", "01", false);
+    w->hosts[1].wall_ahead_ms = w->hosts[2].wall_ahead_ms = WORLD_TTL_MS;
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    world_run(w, 2000);
+    EXPECT_NAMED(w, "downtime_comes_late", world_count(w, 0, "new") == WORLD_CHANNELS);
+}
+
+bool sim_downtime_comes_late(bool trace)
+{
+    return world_tell(downtime_comes_late, 4, trace);
+}

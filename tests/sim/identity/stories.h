@@ -41,6 +41,7 @@ bool sim_wrong_clock(bool trace);
 bool sim_expired_before_era(bool trace);
 bool sim_later_clock_returns(bool trace);
 bool sim_later_clock_at_start(bool trace);
+bool sim_downtime_comes_late(bool trace);
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
 bool sim_upgrade_level_by_level(bool trace);
