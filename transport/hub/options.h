@@ -84,7 +84,6 @@ struct hub_options {
     const char *api_key;        /* "" = none: the API is open with insecure, else closed */
     struct hub_scoped_key scoped_keys[HUB_SCOPED_KEYS_MAX];
     uint32_t scoped_key_count;
-    bool parallel_batches;      /* a batch with `parallel` may reorder its channels */
     bool edge_required;         /* clients are sent only to edges */
     bool api_needs_certificate; /* see session.certified */
     struct jwt_key token_keys[JWT_KEYS_MAX];

@@ -49,7 +49,6 @@ struct loop_settings *settings_create(const struct hub_options *running,
     atomic_init(&s->refs, 1);
     s->options = *running;
     s->options.new_channels = wanted->new_channels;
-    s->options.parallel_batches = wanted->parallel_batches;
     s->options.token_ops = wanted->token_ops;
     s->options.token_leeway_s = wanted->token_leeway_s;
     s->options.issuer = wanted->issuer == NULL ? NULL : dun_strdup(wanted->issuer);

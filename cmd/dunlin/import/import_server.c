@@ -344,8 +344,6 @@ static void import_api(struct import *im, bool internal_port)
     if (needs_key && clients_open)
         note_at(im, NOTE_DIFFERS, clients,
                 "without a key this opens the API too, so api.key is a random one");
-    /* Centrifugo promises no order in a parallel batch, and its backends expect the speed. */
-    if (!is_off) result_true(&im->result, "api.parallel_batches");
 }
 
 void import_server(struct import *im)

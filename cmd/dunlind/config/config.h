@@ -163,11 +163,10 @@ struct config {
     char *api_key, *token_secret, *token_secret_old;                   /* NULL = none */
     char *api_key_file, *token_secret_file, *token_secret_old_file; /* that they were read from */
     struct config_map api_keys, api_scopes;                         /* by the name of a key */
-    bool parallel_batches;
-    char *api_client_ca;                       /* a file; NULL = none */
-    struct config_list token_files;            /* public keys */
-    char *jwks_file, *jwks_url, *jwks_ca_file; /* NULL = none */
-    char *token_issuer, *token_audience;       /* NULL = any */
+    char *api_client_ca;                                            /* a file; NULL = none */
+    struct config_list token_files;                                 /* public keys */
+    char *jwks_file, *jwks_url, *jwks_ca_file;                      /* NULL = none */
+    char *token_issuer, *token_audience;                            /* NULL = any */
     uint64_t token_leeway_ms;
     char *client_proxied; /* client.proxy_protocol; NULL = none */
     uint64_t idle_timeout_ms;

@@ -69,7 +69,6 @@ void config_api(const struct config *c, struct hub_options *o)
 {
     o->api_key = c->api_key == NULL ? "" : c->api_key;
     o->api_needs_certificate = c->api_client_ca != NULL;
-    o->parallel_batches = c->parallel_batches;
     o->scoped_key_count = c->api_keys.count;
     for (uint32_t i = 0; i < c->api_keys.count; i++) {
         const struct config_pair *p = &c->api_keys.at[i];

@@ -88,7 +88,6 @@ static const struct key keys[] = {
     {"api.keys", MAP, AT(api_keys), 0, HUB_SCOPED_KEYS_MAX, NULL, KEY_SECRET | KEY_LIVE, NULL},
     {"api.scopes", MAP, AT(api_scopes), 0, HUB_SCOPED_KEYS_MAX, NULL, KEY_LIVE, NULL},
     {"api.client_ca", TEXT, AT(api_client_ca), 1, 4095, NULL, KEY_PATH | KEY_LIVE, NULL},
-    {"api.parallel_batches", BOOL, AT(parallel_batches), 0, 0, NULL, KEY_LIVE, NULL},
     {"token.hmac_secret", TEXT, AT(token_secret), 1, 1024, NULL, KEY_SECRET | KEY_LIVE | KEY_SIGNS,
      NULL},
     {"token.hmac_secret_file", TEXT, AT(token_secret_file), 1, 4095, NULL, KEY_FILE | KEY_LIVE,

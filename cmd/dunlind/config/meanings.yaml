@@ -279,11 +279,6 @@
   meaning: >-
     A PEM file of root or intermediate CA certificates. API callers must then [present a client
     certificate](../build/auth.md#keys-of-the-server-api) from one of these CAs.
-- key: api.parallel_batches
-  meaning: >-
-    If `true`, a [batch](../build/http-api.md#several-commands-in-one-request) with `parallel: true` is treated like one
-    with `pipeline: true`. That is faster, but publishes to different channels may run out of order. If `false`, only
-    consecutive publishes to one channel overlap, so the commands run in order.
 - key: token.hmac_secret, token.hmac_secret_file
   meaning: The secret that verifies tokens signed with HS256, HS384 or HS512.
 - key: token.hmac_secret_previous, token.hmac_secret_previous_file

@@ -205,7 +205,7 @@ story('the result admits nobody whom the original refused', async () => {
   assert.match((await importedJson({ client_insecure: true })).yaml, /^api:\n {2}key: "?[0-9a-f]{48}/m);
   const inside = await importedJson({ client_insecure: true, api_insecure: true, internal_port: 9000 });
   assert.deepEqual([inside.status, /^api:\n {2}key: /m.test(inside.yaml)], [1, true]);
-  assert.match((await importedJson({ client_insecure: true, api_insecure: true })).yaml, /^api:\n {2}parallel_batches: true\n\S/m);
+  assert.doesNotMatch((await importedJson({ client_insecure: true, api_insecure: true })).yaml, /^api:/m);
   assert.doesNotMatch((await importedJson({ user_personal_single_connection: true })).yaml, /single_connection/);
   assert.doesNotMatch((await importedJson({ api_key: KEY, api_disable: true })).yaml, /^api:/m);
   const jwks = await importedJson({ token_jwks_public_endpoint: 'https://login.example/keys', token_hmac_secret_key: SECRET });
@@ -333,8 +333,7 @@ story("for Dunlin's chart, every secret goes into the Secret and none into the v
   const output = (kind, from = config) => imported(['-', '--output', kind], { input: JSON.stringify(from), env: { CENTRIFUGO_VAR_OWN: 'own' } });
   const [values, secret] = [await output('values'), await output('secret')];
   assert.doesNotMatch(values.stdout + values.stderr + secret.stderr, /5f0c7a52|c1b7e3d0|hidden/);
-  assert.doesNotMatch(values.yaml, /listen|token:|client:/);
-  assert.match(values.yaml, /\n {2}api:\n {4}parallel_batches: true\n {2}\S/);
+  assert.doesNotMatch(values.yaml, /listen|api:|token:|client:/);
   assert.match(values.yaml, /^\nexistingSecret: dunlin\nconfig:\n[^]*X_Auth: "\$\{BACKEND_HEADER_1\}"\n.*X-Own: "\$\{CENTRIFUGO_VAR_OWN\}"[^]*name: "no"/);
   assert.doesNotMatch(values.notes, /literal|both ports/);
   const entries = [...secret.yaml.matchAll(/^ {2}([A-Z_\d]+): (.*)/gm)].map(([, name, text]) => [name, text[0] === '"' ? JSON.parse(text) : text]);

@@ -512,7 +512,7 @@ dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch, struct 
             return refuse(why, "a batch with halt takes only publishes");
     }
     /* Older releases ignored `parallel` and `halt`, so no value of them may fail the batch. */
-    *out = (struct api_batch){b.commands, b.pipeline, dun_slice_is(b.parallel, "true"), halts};
+    *out = (struct api_batch){b.commands, b.pipeline || dun_slice_is(b.parallel, "true"), halts};
     return DUN_OK;
 }
 

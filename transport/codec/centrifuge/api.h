@@ -89,7 +89,8 @@ DUN_MUST_USE dun_err api_decode_rpc(struct dun_slice body, struct dun_buf *scrat
 bool api_batch_command(struct dun_slice command, struct json_member *out);
 struct api_batch {
     struct dun_slice commands; /* a JSON array; api_batch_command() accepts each item */
-    bool pipeline, parallel, halt;
+    bool pipeline;             /* `pipeline`, or Centrifugo's `parallel` */
+    bool halt;
 };
 DUN_MUST_USE dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch,
                                       struct api_batch *out, struct api_refusal *why);

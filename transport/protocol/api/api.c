@@ -79,9 +79,7 @@ static void run_batch(struct session *s)
     struct api_call *call = api_call(s);
     struct json_member m;
     while (call->running == NULL && !session_must_yield(s)) {
-        if (call->overlap != API_OVERLAP_NONE && call->replies.len <= REPLIES_MAX &&
-            publish_together(s, call))
-            return;
+        if (call->pipeline && call->replies.len <= REPLIES_MAX && publish_together(s, call)) return;
         if (!json_next_item(&call->commands, &m)) {
             end_batch(s, call);
             return;
@@ -119,10 +117,7 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
     DUN_ASSERT(e == DUN_OK);
     call->batch = true;
     if (batch.halt) call->halt = api_halt_create(s->hub);
-    if (batch.pipeline || (batch.parallel && s->hub->options->parallel_batches))
-        call->overlap = API_OVERLAP_ALL;
-    else if (batch.parallel)
-        call->overlap = API_OVERLAP_ONE_CHANNEL;
+    call->pipeline = batch.pipeline;
     call->transport = false; /* one status cannot speak for all */
     call->http.go_on = run_batch;
     run_batch(s);

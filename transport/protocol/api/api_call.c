@@ -12,7 +12,6 @@ static void destroy(struct proto_http_call *http)
     struct api_call *call = DUN_CONTAINER(http, struct api_call, http);
     dun_free(call->outcomes);
     api_halt_destroy(call->halt);
-    dun_buf_deinit(&call->channel);
     dun_buf_deinit(&call->replies);
     dun_buf_deinit(&call->removal.result);
     dun_free(call);

@@ -14,10 +14,6 @@ struct api_outcome { /* of a publish */
     struct api_lane *lane; /* in a batch with `halt` */
 };
 
-/* Which consecutive publishes of a batch may be under way together. Even two channels of one group have
- * no common order, because their cursors take turns on the way to an edge. */
-enum api_overlap { API_OVERLAP_NONE, API_OVERLAP_ONE_CHANNEL, API_OVERLAP_ALL };
-
 struct api_call {
     struct proto_http_call http;
     uint32_t scopes;      /* of its key; see api_method_scope() */
@@ -33,11 +29,10 @@ struct api_call {
     } removal;
     /* Of a batch, whose commands are in the session's backlog: */
     bool batch;
-    enum api_overlap overlap;
-    struct api_halt *halt;  /* NULL: it goes on after a failure */
-    struct dun_buf channel; /* of the first of the publishes that are under way together */
-    bool lines;             /* it came in the form of api_lines.h, */
-    uint32_t line_id;       /* and this is the id of its current command */
+    bool pipeline;         /* consecutive publishes may be under way together */
+    struct api_halt *halt; /* NULL: it goes on after a failure */
+    bool lines;            /* it came in the form of api_lines.h, */
+    uint32_t line_id;      /* and this is the id of its current command */
     struct json_iter commands;
     struct dun_buf replies;
 };

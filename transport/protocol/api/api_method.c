@@ -143,11 +143,7 @@ bool api_method_publish_beside(struct session *s, struct dun_slice body)
     if (call->running == NULL) {
         call->count = call->outstanding = 0;
         call->outcomes = dun_realloc(call->outcomes, DUN_API_BATCH_MAX * sizeof *call->outcomes);
-        call->channel.len = 0;
-        dun_buf_slice(&call->channel, q.channel);
     }
-    if (call->overlap != API_OVERLAP_ALL && !dun_slice_eq(q.channel, dun_buf_view(&call->channel)))
-        return false;
     struct hub_publish p = convert_publish(h, &q);
     struct api_lane *lane = call->halt != NULL ? api_halt_lane(call->halt, h, p.channel) : NULL;
     if (lane != NULL && !api_halt_chain(call->halt, h, lane, &p)) return false;

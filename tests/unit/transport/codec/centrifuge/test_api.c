@@ -241,8 +241,7 @@ static void no_value_of_parallel_fails_a_batch(void **state)
         struct api_refusal refusal;
         dun_buf_printf(&text, "{\"commands\":[],\"parallel\": %s }", values[i]);
         assert_int_equal(api_decode_batch(dun_buf_view(&text), &room, &batch, &refusal), DUN_OK);
-        assert_int_equal(batch.parallel, i == 0);
-        assert_false(batch.pipeline);
+        assert_int_equal(batch.pipeline, i == 0);
         dun_buf_deinit(&text);
         dun_buf_deinit(&room);
     }

@@ -270,7 +270,7 @@ static void many_broadcasts_end_in_the_order_of_their_arrival(void **state)
     fx_destroy(f);
 }
 
-static void a_parallel_batch_overlaps_only_one_channel_by_default(void **state)
+static void a_parallel_batch_overlaps_all_its_publishes(void **state)
 {
     (void)state;
     static const char body[] = "{\"parallel\":true,\"commands\":["
@@ -278,24 +278,19 @@ static void a_parallel_batch_overlaps_only_one_channel_by_default(void **state)
                                "{\"publish\":{\"channel\":\"a\",\"data\":2}},"
                                "{\"publish\":{\"channel\":\"b\",\"data\":3}},"
                                "{\"publish\":{\"channel\":\"a\",\"data\":4}}]}";
-    static const uint32_t submitted_before_reply[] = {2, 2, 3, 4};
-    for (int reorders = 0; reorders < 2; reorders++) {
-        char text[512];
-        struct fx *f = fx_create();
-        f->options.parallel_batches = reorders;
-        struct fx_client *c = fx_client(f);
-        int n = snprintf(text, sizeof text,
-                         "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
-                         strlen(body), body);
-        fx_feed(c, text, (size_t)n);
-        for (uint32_t i = 0; i < 4; i++) {
-            assert_int_equal(f->submit_count, reorders ? 4 : submitted_before_reply[i]);
-            reply(f, i, DUN_OK);
-        }
-        assert_int_equal(count(fx_http(c), "\"offset\":1"), 4);
-        fx_client_destroy(c);
-        fx_destroy(f);
-    }
+    char text[512];
+    struct fx *f = fx_create();
+    struct fx_client *c = fx_client(f);
+    int n = snprintf(text, sizeof text,
+                     "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
+                     strlen(body), body);
+    fx_feed(c, text, (size_t)n);
+    assert_int_equal(f->submit_count, 4);
+    for (uint32_t i = 0; i < 4; i++)
+        reply(f, i, DUN_OK);
+    assert_int_equal(count(fx_http(c), "\"offset\":1"), 4);
+    fx_client_destroy(c);
+    fx_destroy(f);
 }
 
 static void a_halting_batch_overlaps_a_channel_only_as_a_chain(void **state)
@@ -347,7 +342,7 @@ int main(void)
         cmocka_unit_test(a_client_goes_on_while_broadcasts_never_end),
         cmocka_unit_test(a_pipelined_batch_of_usual_size_is_submitted_at_once),
         cmocka_unit_test(a_pipelined_batch_takes_the_same_room),
-        cmocka_unit_test(a_parallel_batch_overlaps_only_one_channel_by_default),
+        cmocka_unit_test(a_parallel_batch_overlaps_all_its_publishes),
         cmocka_unit_test(a_halting_batch_overlaps_a_channel_only_as_a_chain),
         cmocka_unit_test(many_broadcasts_end_in_the_order_of_their_arrival),
     };
