@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mp.h"
 #include "base/name.h"
+#include "transport/codec/field.h"
 #include "transport/codec/json.h"
 #include "transport/hub/bus/bus.h"
 
@@ -88,6 +89,36 @@ void reports_put(struct reports *r, const char *name, struct dun_slice text, uin
     pthread_mutex_unlock(&r->lock);
 }
 
+/* Removes the member @name of @object, which is empty or a part of the valid JSON in @json. */
+static void remove_member(struct dun_buf *json, struct dun_slice object, const char *name)
+{
+    struct json_iter it;
+    struct json_member m;
+    const uint8_t *from = NULL; /* the end of the member before it */
+    if (json_object(object, &it) != DUN_OK) return;
+    while (json_next_member(&it, &m)) {
+        const uint8_t *to = m.value.data + m.value.len;
+        if (!json_key_is(m.key, name)) {
+            from = to;
+            continue;
+        }
+        if (from == NULL) { /* The first member takes the comma after it along. */
+            from = m.key.data - 1;
+            if (json_next_member(&it, &m)) to = m.key.data - 1;
+        }
+        memmove(json->data + (from - json->data), to, json->len - (size_t)(to - json->data));
+        json->len -= (size_t)(to - from);
+        return;
+    }
+}
+
+/* Release 0.5.0 names a device, its user and its topic in these two places. */
+static void remove_names(struct dun_buf *json)
+{
+    remove_member(json, field(dun_buf_view(json), "mqtt"), "stuck");
+    remove_member(json, field(field(dun_buf_view(json), "of_edges"), "findings"), "client_stuck");
+}
+
 bool reports_take(struct reports *r, const char *from_name, struct dun_slice message,
                   uint64_t now_ms)
 {
@@ -95,7 +126,11 @@ bool reports_take(struct reports *r, const char *from_name, struct dun_slice mes
     if (mp_read_array(&in, UINT32_MAX) != 2 || mp_read_uint(&in) != BUS_REPORT) return false;
     struct dun_slice text = mp_read_bytes(&in, REPORTS_TEXT_MAX);
     if (!mp_at_end(&in) || json_check_type(text, JSON_OBJECT) != DUN_OK) return true;
-    reports_put(r, from_name, text, now_ms);
+    struct dun_buf json = {0};
+    dun_buf_slice(&json, text);
+    remove_names(&json);
+    reports_put(r, from_name, dun_buf_view(&json), now_ms);
+    dun_buf_deinit(&json);
     return true;
 }
 

@@ -1,8 +1,8 @@
 /* transport/loop/report/reports.h: what each peer says of itself, at every other peer.
  * Why: an operator who reaches one peer wants to see all. SWIM knows who lives, but not their
  * clients, groups or troubles. So each peer sends a short JSON object to all others once a second,
- * and the last one of each is kept. Nothing here looks into it. Any thread. The caller passes the
- * time. */
+ * and the last one of each is kept. Anybody at the admin port can read it, so it must name no user,
+ * client or channel. Any thread. The caller passes the time. */
 #ifndef DUN_TRANSPORT_LOOP_REPORT_REPORTS_H
 #define DUN_TRANSPORT_LOOP_REPORT_REPORTS_H
 

@@ -1,6 +1,7 @@
 /* transport/protocol/admin/view.c: see the header. */
 #include "transport/protocol/admin/view.h"
 
+#include "base/assert.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/bus/request.h"
 #include "transport/hub/options.h"
@@ -139,6 +140,16 @@ static void destroy_question(struct proto_http_call *call)
     dun_free(q);
 }
 
+/* A voter of release 0.5.0 names a device, its user and its topic in a report and in a finding. */
+static bool names_device(struct dun_slice view)
+{
+    static const char *const marks[] = {"\"stuck\":{\"client_id\"", "\"client_stuck\":{",
+                                        "\"code\":\"client_stuck\""};
+    for (size_t i = 0; i < DUN_COUNT(marks); i++)
+        if (memmem(view.data, view.len, marks[i], strlen(marks[i])) != NULL) return true;
+    return false;
+}
+
 static void end_question(struct session *s, bool replied)
 {
     struct question *q = DUN_CONTAINER(proto_http_call(s), struct question, http);
@@ -147,7 +158,8 @@ static void end_question(struct session *s, bool replied)
         memcpy(v->silent, q->voter, sizeof v->silent);
         v->silent_ms = s->hub->now_ms + SILENT_MS;
     }
-    send_json(s, replied ? dun_buf_view(&q->answer) : own_view(s->hub, q->topic, q->after));
+    bool passes = replied && !names_device(dun_buf_view(&q->answer));
+    send_json(s, passes ? dun_buf_view(&q->answer) : own_view(s->hub, q->topic, q->after));
     session_resume(s);
 }
 

@@ -87,6 +87,24 @@ static void what_is_no_object_or_too_long_is_ignored(void **state)
     holds("x2000", "{}", REPORTS_FRESH_MS + 1);
 }
 
+static void the_device_in_a_report_of_the_previous_release_is_removed(void **state)
+{
+    (void)state;
+    static const char *const t[][2] = {
+        {"{\"mqtt\":{\"clients\":1,\"stuck\":{\"user\":\"a\\\"}\"}},\"routes\":{}}",
+         "{\"mqtt\":{\"clients\":1},\"routes\":{}}"},
+        {"{\"of_edges\":{\"findings\":{\"client_stuck\":{\"reason\":\"a\"} , \"b\":{}}}}",
+         "{\"of_edges\":{\"findings\":{\"b\":{}}}}"},
+        {"{\"mqtt\":{\"stuck\":{}},\"of_edges\":{\"findings\":{\"client_stuck\":{}}}}",
+         "{\"mqtt\":{},\"of_edges\":{\"findings\":{}}}"},
+        {"{\"missing\":{\"stuck\":\"dead\"},\"mqtt\":7}",
+         "{\"missing\":{\"stuck\":\"dead\"},\"mqtt\":7}"}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        assert_true(take("n2", t[i][0], 0));
+        holds("n2", t[i][1], 0);
+    }
+}
+
 static void other_messages_are_not_its_own(void **state)
 {
     (void)state;
@@ -104,6 +122,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_last_report_of_each_peer_is_kept_for_a_while, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(what_is_no_object_or_too_long_is_ignored, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_device_in_a_report_of_the_previous_release_is_removed,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(other_messages_are_not_its_own, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

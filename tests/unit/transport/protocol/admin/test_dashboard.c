@@ -296,6 +296,22 @@ static void an_edge_passes_on_a_long_view_or_else_gives_its_own(void **state)
     fx_client_destroy(c);
 }
 
+static void an_edge_passes_on_no_view_that_names_a_device(void **state)
+{
+    (void)state;
+    f->hub.ops.cast = keep_cast;
+    f->node.edge = (struct edge_status){.cached = true, .voter = "n2"};
+    view_listen(&f->hub);
+    (void)snprintf(report, sizeof report, "{\"mqtt\":{\"stuck\":{\"client_id\":\"d7\"}}}");
+    tick();
+    struct fx_client *c = fx_admin(f);
+    request_at_edge(c, UINT32_MAX);
+    const char *response = fx_http(c);
+    fx_has(response, "\"only_here\":true");
+    assert_null(strstr(response, "\"via\""));
+    fx_client_destroy(c);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, three_voters, end)
 
 int main(void)
@@ -312,6 +328,7 @@ int main(void)
         TEST(restarts_in_the_first_seconds_are_events),
         TEST(the_rings_keep_the_newest),
         TEST(an_edge_passes_on_a_long_view_or_else_gives_its_own),
+        TEST(an_edge_passes_on_no_view_that_names_a_device),
         TEST(the_admin_port_opens_no_more_than_the_client_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
