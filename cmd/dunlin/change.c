@@ -50,7 +50,9 @@ static void write_request(struct dun_buf *b, const struct change_request *q, uin
     write_names(&o, "remove", q->remove);
     json_obj_bool(&o, "cancel", q->cancel);
     json_obj_u64(&o, "id", id);
-    json_obj_bool(&o, "keep_storage", q->keep_storage);
+    /* Peers of 0.5.0 have the opposite default. */
+    if (!q->upgrade && !q->cancel)
+        json_obj_bool_always(&o, "keep_storage", !q->allow_weaker_storage);
     json_obj_bool(&o, "force", q->force);
     json_obj_bool(&o, "dry_run", q->dry_run);
     json_obj_end(&o);
@@ -68,6 +70,8 @@ static void explain_refusal(struct server_api *a)
             "%s runs a release without this command; upgrade one release at a time, as "
             "docs/run/upgrading.md says",
             h->url);
+    else if (dun_slice_starts(dun_slice_str(a->detail), "weaker_storage:"))
+        server_api_explain(a, "%s refuses: %s, or add --allow-weaker-storage", h->url, a->detail);
     else if (a->detail[0] != '\0')
         server_api_explain(a, "%s refuses: %s", h->url, a->detail);
     else

@@ -9,7 +9,7 @@ enum { CHANGE_TIMEOUT_MS = 120 * 1000 };
 struct change_request {
     bool upgrade, cancel;
     const char *set, *add, *remove; /* valid names with commas between them; NULL: none */
-    bool force, dry_run, keep_storage;
+    bool force, dry_run, allow_weaker_storage;
     uint64_t timeout_ms;
 };
 

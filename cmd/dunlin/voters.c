@@ -102,7 +102,8 @@ static bool are_names(const char *text, bool several)
 }
 
 /* Returns the exit status. */
-static int check_words(enum verb verb, const struct args_parsed *p, const struct change_request *q)
+static int check_words(enum verb verb, const struct args_parsed *p, const struct change_request *q,
+                       bool keep_storage)
 {
     if (verb == VERBS)
         return args_fail(
@@ -123,9 +124,11 @@ static int check_words(enum verb verb, const struct args_parsed *p, const struct
     if ((verb == LIST || verb == FORGET) && (q->dry_run || q->force))
         return args_fail(EXIT_USAGE, "voters: %s takes neither --dry-run nor --force",
                          verbs[verb].name);
-    if ((verb == LIST || verb >= CANCEL) && (q->force || q->keep_storage))
-        return args_fail(EXIT_USAGE, "voters: %s takes neither --force nor --keep-storage",
-                         verbs[verb].name);
+    if ((verb == LIST || verb >= CANCEL) && (q->force || keep_storage || q->allow_weaker_storage))
+        return args_fail(EXIT_USAGE, "voters: %s takes neither --force nor --%s", verbs[verb].name,
+                         q->allow_weaker_storage ? "allow-weaker-storage" : "keep-storage");
+    if (keep_storage && q->allow_weaker_storage)
+        return args_fail(EXIT_USAGE, "voters: --keep-storage contradicts --allow-weaker-storage");
     return EXIT_FINE;
 }
 
@@ -151,10 +154,13 @@ int dunlin_voters(int argc, char **argv)
     /* Peers that wait for a voter refuse clients. */
     struct args_server s = {.servers = args_local_admins};
     struct change_request q = {.timeout_ms = CHANGE_TIMEOUT_MS};
+    bool keep_storage = false;
     const struct args_opt opts[] = {
         {"force", OPT_FLAG, NULL, "without a majority, give up the absent voters", &q.force, 0, 0},
-        {"keep-storage", OPT_FLAG, NULL, "refuse voters that keep less on disk or in memory",
-         &q.keep_storage, 0, 0},
+        {"allow-weaker-storage", OPT_FLAG, NULL, "take voters that keep less on disk or in memory",
+         &q.allow_weaker_storage, 0, 0},
+        {"keep-storage", OPT_FLAG, NULL, "refuse such voters, which is the default", &keep_storage,
+         0, 0},
         CHANGE_OPTS(s, q)};
     const struct args args = {
         .usage = "voters COMMAND [NAME,...] [OPTION]...",
@@ -172,7 +178,7 @@ int dunlin_voters(int argc, char **argv)
     enum verb verb = LIST;
     while (verb < VERBS && strcmp(p.words[0], verbs[verb].name) != 0)
         verb++;
-    status = check_words(verb, &p, &q);
+    status = check_words(verb, &p, &q, keep_storage);
     if (status == EXIT_FINE) status = server_api_init(&api, "voters", &s);
     if (status != EXIT_FINE) return status;
     if (verb == LIST) return list(&api.servers, &s);

@@ -102,7 +102,7 @@ storyWithEach('an upgrade under load, with edges, directories and a tree, and th
   // In both directions, one edge is left with voters of the other release only, before and after they change.
   await roll(dunlind, [e1, n1, n2, n3, e2], n2);
   // A change of voters makes the new release write the record of group 0, which the old one must read.
-  await succeeds(voters, 'voters', 'add', 'e1');
+  await succeeds(voters, 'voters', 'add', 'e1', '--allow-weaker-storage');
   await succeeds(voters, 'voters', 'remove', 'e1');
   await roll(old.dunlind, [e2, n3, n2, n1, e1], n3);
   await Promise.all([load.finish(), tree.finish()]);

@@ -39,7 +39,7 @@ story('two commands at once both take effect, a typo is no repeat, and old files
   load.publisher.checkNoErrors();
 });
 
-story('weaker storage brings a warning, or with --keep-storage a refusal', async () => {
+story('weaker storage is refused, unless it is allowed', async () => {
   const { peers } = await planCluster(1, 3);
   const [n1, n2] = peers;
   for (const peer of [n1, n2]) peer.extra = ['--set', `store.dir=${mkdtempSync(`${scratchDir()}/data-`)}`];
@@ -47,19 +47,21 @@ story('weaker storage brings a warning, or with --keep-storage a refusal', async
   await startAll(peers);
   await says(n1, 'status', /^n2 +ready .*\nn3 +ready /m);
   await refused(n1, 1, /weaker_storage: n2 has store.sync: background/, 'replace', 'n1', 'n2', '--keep-storage');
-  await refused(n2, 1, /weaker_storage: n3 has no data directory/, 'replace', 'n1', 'n3', '--keep-storage');
-  assert.match((await succeeds([n2], 'voters', 'replace', 'n1', 'n3')).stderr, /warning: .*n3 has no data directory/);
+  await refused(n2, 1, /weaker_storage: n3 has no data directory.* --allow-weaker-storage/, 'replace', 'n1', 'n3');
+  await refused(n2, 64, /contradicts/, 'replace', 'n1', 'n3', '--keep-storage', '--allow-weaker-storage');
+  assert.match((await api(n1, 'voters_change', { set: ['n3'] })).json().error.detail, /^weaker_storage: /);
+  assert.match((await succeeds([n2], 'voters', 'replace', 'n1', 'n3', '--allow-weaker-storage')).stderr, /warning: .*n3 has no data directory/);
   await settled(peers, ['n3']);
 });
 
-story('less memory brings a warning, or with --keep-storage a refusal', async () => {
+story('less memory is refused, unless it is allowed', async () => {
   const { peers } = await planCluster(1, 2);
   const [n1, n2] = peers;
   n2.extra = ['--set', 'store.max_memory=64MiB'];
   await startAll(peers);
   await says(n1, 'status', /^n2 +ready /m);
-  await refused(n1, 1, /weaker_storage: n2 has less store.max_memory/, 'replace', 'n1', 'n2', '--keep-storage');
-  assert.match((await succeeds([n1], 'voters', 'replace', 'n1', 'n2')).stderr, /warning: .*n2 has less store.max_memory/);
+  await refused(n1, 1, /weaker_storage: n2 has less store.max_memory/, 'replace', 'n1', 'n2');
+  assert.match((await succeeds([n1], 'voters', 'replace', 'n1', 'n2', '--allow-weaker-storage')).stderr, /warning: .*n2 has less store.max_memory/);
   await settled(peers, ['n2']);
   assert.doesNotMatch((await succeeds([n2], 'voters', 'replace', 'n2', 'n1', '--keep-storage')).stderr, /max_memory/);
 });

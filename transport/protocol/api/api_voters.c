@@ -134,7 +134,7 @@ static void run_change(struct session *s, struct hub_change *c)
 
 dun_err api_voters_change(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
-    struct hub_change c = {.asked.type = CHANGE_VOTERS};
+    struct hub_change c = {.asked = {.type = CHANGE_VOTERS, .keep_storage = true}};
     dun_err e = read_request(body, &s->hub->scratch, &c, why);
     if (e != DUN_OK) return e;
     int lists = (c.asked.names.count != 0) + (c.asked.add.count + c.asked.remove.count != 0);
