@@ -329,6 +329,7 @@ story('it names what is wrong with its arguments', async () => {
     [['n1=10.0.0.1:8000'], 64, /write http:\/\/HOST:PORT/],
     [[`n1=${url}`, `n1=${url}1`], 64, /n1 is named twice/],
     [[`n1=${url}`, `n2=${url}`], 64, /is given twice/],
+    [['n1=http://ann:hush@10.0.0.1:7948/?key=hush'], 64, /"http:\/\/\*{3}@10.0.0.1:7948\/\?\*{3}" is not/],
     [['--timeout', '0', `n1=${url}`], 64, /--timeout/],
     [['--only', 'n9', `n1=${url}`], 64, /n9 is not among the peers/],
     [['--restart'], 64, /--restart needs a value/],

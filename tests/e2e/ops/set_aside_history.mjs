@@ -25,9 +25,9 @@ const soon = (what, check) => until(what, 60_000, check, { every: 100 });
 const setsOf = (peer) => fs.readdirSync(peer.dir).filter((name) => name.endsWith('-settings'));
 const findingOf = async (peer) => (await peer.status()).health.findings.find((it) => it.code === 'history_set_aside' && it.peer === peer.name);
 
-async function filledCluster(peers) {
+async function filledCluster(peers, { directories = true } = {}) {
   const cluster = await new Cluster({ peers, config: configOf() }).plan();
-  for (const peer of cluster.peers) useDirectory(peer, 'always');
+  for (const peer of directories ? cluster.peers : []) useDirectory(peer, 'always');
   await cluster.start();
   for (let i = 0; i < ROUNDS; i++) await call(cluster.peers[0], 'broadcast', { channels: CHANNELS, data: 'x'.repeat(20_000) });
   return cluster.peers;
@@ -77,9 +77,9 @@ async function roll(peers, config, ...options) {
 story('too little memory reaches all voters, and the steps of the finding bring the history back', async () => {
   const peers = await filledCluster(3);
   const wrong = configOf({}, '1MiB');
-  const { status, stderr } = await roll(peers, wrong);
+  const { status, stderr } = await roll(peers, wrong, '--allow-loss');
   assert.equal(status, 0, stderr);
-  assert.match(stderr, /warning: n1 .* store.max_memory \(keeps_less\).*\n.*warning: n2 .*\(history_set_aside\)/);
+  assert.match(stderr, /warning: n1 .* store.max_memory.*\n.*warning: n2 .*\(history_set_aside\)/);
   const sets = peers.map(setsOf);
   await restart(peers, wrong);
   assert.deepEqual(peers.map(setsOf), sets);
@@ -87,19 +87,45 @@ story('too little memory reaches all voters, and the steps of the finding bring 
   await followRemedy(peers);
 });
 
-story('--stop-on-loss stops at a shorter history, also with the files of an earlier release', async () => {
+story('the rolling restart stops at a shorter history, also with the files of an earlier release', async () => {
   const peers = await filledCluster(3);
   for (const { dir } of peers) fs.rmSync(`${dir}/retention`);
   for (const attempt of ['first', 'second']) {
-    const { status, stderr, restarted } = await roll(peers, configOf({ history_size: 1 }), '--stop-on-loss');
+    const { status, stderr, restarted } = await roll(peers, configOf({ history_size: 1 }));
     assert.deepEqual([status, restarted], [1, ['n1']], `the ${attempt} run: ${stderr}`);
-    assert.match(stderr, /stopped at n1: .* history_size [^]*resume at n1 miss messages[^]*Not touched: n2 n3/);
+    assert.match(stderr, /stopped at n1: .* history_size[^]*resume at n1 miss messages[^]*Not touched: n2 n3/);
     await soon('the finding', () => findingOf(peers[0]));
   }
   // n3 keeps less than the others once those have more memory, but it loses nothing.
   const { status, stderr } = await roll(peers, configOf({}, '128MiB'), '--stop-on-loss');
   assert.deepEqual([status, stderr, peers.map((peer) => setsOf(peer).length)], [0, '', [1, 0, 0]]);
   await soon('n1 has all messages', async () => (await countAt(peers[0])) === ALL);
+});
+
+story('without data directories, no run of the rolling restart takes a slip to a second voter', async () => {
+  const peers = await filledCluster(3, { directories: false });
+  const [n1, n2, n3] = peers;
+  const wrong = configOf({ name: 'ordres' });
+  const first = await roll([n2, n1, n3], wrong);
+  assert.deepEqual([first.status, first.restarted], [1, ['n2']], first.stderr);
+  const again = await roll(peers, wrong);
+  assert.deepEqual([again.status, again.restarted], [1, ['n2']], again.stderr);
+  const rest = await roll(peers, wrong, '--only', 'n1', '--only', 'n3');
+  assert.deepEqual([rest.status, rest.restarted], [69, []], rest.stderr);
+  assert.match(rest.stderr, /n2 keeps less .* namespaces.* --allow-loss/);
+  const corrected = await roll(peers, configOf());
+  assert.deepEqual([corrected.status, corrected.restarted], [0, ['n2', 'n1', 'n3']], corrected.stderr);
+  for (const peer of peers) await soon(`${peer.name} has all messages`, async () => (await countAt(peer)) === ALL);
+});
+
+story('the rolling restart stops at a voter that has lost its store.dir, or syncs less', async () => {
+  const peers = await filledCluster(3);
+  for (const [sync, setting] of [['background', /store\.sync/], [undefined, /store\.dir/], [undefined, /store\.dir/]]) {
+    for (const peer of peers) useDirectory(peer, sync);
+    const { status, stderr, restarted } = await roll(peers, configOf());
+    assert.deepEqual([status, restarted], [1, ['n1']], stderr);
+    assert.match(stderr, setting);
+  }
 });
 
 story('a slip that no other voter can reveal leaves a quiet copy of the files of an earlier release for a day', async () => {

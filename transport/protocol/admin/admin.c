@@ -77,6 +77,7 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
     if (keeps_less != NULL) json_obj_str(&o, "keeps_less", keeps_less);
     json_obj_bool(&o, "comparing", st->node.voter && !st->node.retention.compared);
     json_obj_u64(&o, "history_set_aside", st->disk.spare_count);
+    json_obj_str(&o, "sync", st->disk.sync != NULL ? st->disk.sync : "none");
     json_obj_bool_always(&o, "voter", st->node.voter);
     json_obj_bool(&o, "changing", st->node.change.changing);
     json_obj_u64_always(&o, "voters", st->node.voters);
