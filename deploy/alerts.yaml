@@ -121,7 +121,7 @@ groups:
       # These may be intended.
       - alert: DunlinAdvice
         expr: >-
-          max by (code, peer) (dunlin_finding{code=~"few_voters|drained|restart_needed|primaries_differ|owed_expired|client_stuck|not_upgraded"}) == 1
+          max by (code, peer) (dunlin_finding{code=~"few_voters|drained|restart_needed|primaries_differ|owed_expired|not_upgraded"}) == 1
         for: 1h
         labels: {severity: info}
         annotations:

@@ -143,8 +143,8 @@ dun_err mqtt_packet_len(struct dun_slice bytes, size_t *len) DUN_MUST_USE;
  * which is 0 unless the packet has named a known protocol and version. */
 dun_err mqtt_decode(struct dun_slice packet, enum mqtt_version version, struct mqtt_packet *out,
                     struct mqtt_problem *problem) DUN_MUST_USE;
-/* Reads only the type of the packet that @bytes begin with, and as for a PUBLISH its QoS, topic and identifier.
- * It checks none of them. Returns false if the last two have not arrived. */
+/* Reads only the type of the packet that @bytes begin with, and as for a PUBLISH its QoS, DUP, topic and
+ * identifier. It checks none of them. Returns false if the last two have not arrived. */
 bool mqtt_peek_publish(struct dun_slice bytes, struct mqtt_packet *out);
 bool mqtt_next_filter(struct mqtt_filters *filters, struct mqtt_filter *out);
 /* Returns true for UTF-8 without control characters and noncharacters. The standard lets a receiver refuse

@@ -492,9 +492,10 @@ bool mqtt_peek_publish(struct dun_slice bytes, struct mqtt_packet *out)
     uint8_t first = read_byte(&r);
     *out = (struct mqtt_packet){.type = first >> 4};
     out->publish.message.qos = first >> 1 & 3;
+    out->publish.dup = (first & FLAG_DUP) != 0;
     read_varint(&r);
     out->publish.message.topic = read_binary(&r);
-    out->id = (uint16_t)read_number(&r, 2);
+    if (out->publish.message.qos != 0) out->id = (uint16_t)read_number(&r, 2);
     return !has_failed(&r);
 }
 

@@ -144,9 +144,6 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_OWED_EXPIRED] = {"owed_expired", LEVEL_NOTICE, "backlog", NULL,
                               "see `dunlin sessions usage`; remove abandoned sessions, or raise "
                               "history_ttl and remove history_size in MQTT's namespace"},
-    [FINDING_CLIENT_STUCK] = {"client_stuck", LEVEL_NOTICE, "mqtt", NULL,
-                              "see mqtt_refused in that peer's log, and correct the client or its "
-                              "rights; or set mqtt.drop_refused, which drops such messages"},
     [FINDING_NOT_UPGRADED] =
         {"not_upgraded", LEVEL_NOTICE, "upgrade", NULL,
          "run dunlin cluster upgrade, once all peers have this release and you will not go back"},

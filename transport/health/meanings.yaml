@@ -157,10 +157,6 @@
   meaning: >-
     Like `owed_lost`, but the messages had passed `history_ttl`, or a `history_size` that you have set. That may be
     intended, for devices that never return.
-- code: client_stuck
-  meaning: >-
-    A client of MQTT 3.1 or 3.1.1 [repeats a refused publish](../build/mqtt.md#refusals), so its later messages may never
-    arrive. The finding names the last such client of a peer, and ends 10 minutes after the last repeat.
 - code: not_upgraded
   meaning: >-
     The cluster still uses the data formats of an earlier release, until you run [`dunlin cluster

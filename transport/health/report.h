@@ -44,9 +44,6 @@ struct peer_report {
         struct dun_slice json;
         uint64_t sessions;
         bool needs_upgrade;
-        struct {
-            struct dun_slice json, client_id, user, topic;
-        } stuck;
     } mqtt;
     struct {
         struct dun_slice json;

@@ -251,16 +251,6 @@ static void judge_owed(const struct peer_facts *p, struct findings *all)
     }
 }
 
-static void judge_stuck_client(const struct peer_facts *p, struct findings *all)
-{
-    if (p->report.mqtt.stuck.json.len == 0) return;
-    facts_note(all, FINDING_CLIENT_STUCK, p,
-               "%.*s closes each connection of the MQTT client '%.*s' (user '%.*s'), which repeats "
-               "a refused publish to '%.*s'",
-               TEXT(p->name), TEXT(p->report.mqtt.stuck.client_id), TEXT(p->report.mqtt.stuck.user),
-               TEXT(p->report.mqtt.stuck.topic));
-}
-
 /* Many small users can pass 100 % unrefused. Release 0.4.0 refuses all there, and does not say so. */
 static const char *describe_refusals(const struct peer_facts *p, bool has_sessions)
 {
@@ -557,7 +547,6 @@ void judge_peers(const struct facts *f, struct health *v)
         judge_cpu(p, &v->findings);
         judge_sources(p, &v->findings);
         judge_owed(p, &v->findings);
-        judge_stuck_client(p, &v->findings);
         judge_state(p, &v->findings);
         judge_shortage(p, &v->findings);
         judge_retention(f, p, &v->findings);

@@ -196,7 +196,6 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     pthread_mutex_init(&l->status_lock, NULL);
     pthread_rwlock_init(&l->namespaces_lock, NULL);
     page_log_init(&l->page_log);
-    refusals_init(&l->refusals);
     pthread_mutex_init(&l->mail.overflow_lock, NULL);
     l->mail.workers = c->workers;
     l->mail.groups = c->group_count;
@@ -350,7 +349,6 @@ void loop_destroy(struct loop *l)
     for (uint32_t i = 0; i < DUN_GROUPS_MAX; i++)
         pthread_rwlock_destroy(&l->locks[i]);
     page_log_deinit(&l->page_log);
-    refusals_deinit(&l->refusals);
     pthread_mutex_destroy(&l->status_lock);
     pthread_rwlock_destroy(&l->namespaces_lock);
     for (uint32_t i = 0; i < l->mail.workers; i++)

@@ -11,7 +11,6 @@
 #include "transport/loop/loop.h"
 #include "transport/loop/mail.h"
 #include "transport/loop/members.h"
-#include "transport/loop/refusals.h"
 #include "transport/loop/report/cpu_watch.h"
 #include "transport/loop/report/page_log.h"
 #include "transport/loop/report/process.h"
@@ -42,7 +41,6 @@ struct loop {
     /* Of all threads, the admin listener included; see worker_ops_count_bad(). */
     atomic_ullong bad_keys, bad_tokens;
     struct page_log page_log;
-    struct refusals refusals;
     atomic_ullong bus_dropped; /* messages that the core could not pass on */
     char listener_addrs[LOOP_LISTENERS_MAX][DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
     uint64_t clients_max; /* of all workers */

@@ -159,7 +159,6 @@ static void ops_status(void *ctx, struct hub_status *out)
     out->counters[COUNTER_BAD_KEYS] = atomic_load(&l->bad_keys); /* with the admin listener's */
     out->counters[COUNTER_BUS_DROPPED] += atomic_load(&l->bus_dropped) + out->node.casts_dropped;
     out->worker_count = l->config.workers;
-    out->stuck = refusals_stuck(&l->refusals, dun_clock_mono_ms());
     process_get(&l->process, &out->process);
 }
 
@@ -196,11 +195,6 @@ static bool ops_is_proxy(void *ctx, const struct dun_ip *ip)
     return addr_quota_is_proxy(&((struct worker_ops *)ctx)->l->addrs, ip);
 }
 
-static bool ops_is_repeat(void *ctx, uint64_t hash, uint64_t conn, const struct hub_stuck *stuck)
-{
-    return refusals_note(&((struct worker_ops *)ctx)->l->refusals, hash, conn, stuck);
-}
-
 static void ops_page_refused(void *ctx, enum hub_page_refusal cause, struct dun_slice origin,
                              struct dun_slice host)
 {
@@ -235,7 +229,6 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .user_give = ops_user_give,
                             .is_proxy = ops_is_proxy,
                             .page_refused = ops_page_refused,
-                            .is_repeat = ops_is_repeat,
                             .cast = ops_cast};
 }
 

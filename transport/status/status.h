@@ -92,12 +92,6 @@ struct hub_shortage {
 
 #define HUB_STOP_UNDECIDED UINT64_MAX /* the end of a reservation whose poll still waits */
 
-/* A client that has repeated a refused publish, and so was closed again. The texts are printable. */
-struct hub_stuck {
-    char client[96], user[96], topic[96];
-    uint64_t at_ms; /* 0: there is none */
-};
-
 /* The state of the whole peer, as the core published it last. */
 struct hub_status {
     bool ready;
@@ -106,7 +100,6 @@ struct hub_status {
     char reason[160];
     bool loading;      /* the peer is still reading its data directory, and knows no other peer */
     uint64_t stall_ms; /* since the core last reported; 0 while the peer is loading */
-    struct hub_stuck stuck;
     struct node_status node;
     bool leads[DUN_GROUPS_MAX]; /* this peer is the group's primary */
     struct store_stats store;

@@ -104,7 +104,8 @@ story('under $SYS, an ordinary client is refused, but a bridge is not', async ()
   const withWill = await mqttSocket(n1, { version: 4 });
   assert.equal((await withWill.connect({ ...SITE, will: { topic: STATE, payload: '0' } })).code, NOT_AUTHORIZED);
   const publisher = await mqttClient(n1, { version: 4, ...SITE });
-  await assert.rejects(publisher.publish(STATE, '1'), /closed before puback/);
+  await publisher.publish(STATE, '1');
+  await n1.logged(/ mqtt_dropped .* reason=0x87 /);
 });
 
 story("no message is lost when the bridges' peer is killed under traffic", async (t) => {

@@ -8,7 +8,7 @@ import { encode, mqttClient, mqttSocket, mqttUrl, startMqtt } from '../lib/mqtt.
 import { textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { scratchDir, story } from '../lib/peers.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
-import { sleep, until } from '../lib/wait.mjs';
+import { sleep } from '../lib/wait.mjs';
 
 const login = { username: 'meter', password: 'password-of-meter' };
 const users = { meter: { password: login.password, acl: { publish: ['meters/#'], subscribe: ['meters/#'] } } };
@@ -19,6 +19,7 @@ const REFUSED = {
   forbidden: { topic: 'debug', payload: 'x' },
   long: { topic: `meters/${'x'.repeat(250)}`, payload: 'x' },
   large: { topic: 'meters/picture', payload: 'x'.repeat(20_000) },
+  event: { topic: 'meters/events', payload: 'x' },
 };
 
 async function expectClose(client, message) {
@@ -26,26 +27,27 @@ async function expectClose(client, message) {
   assert.deepEqual(await client.closed(), []);
 }
 
-story('with mqtt.drop_refused, only the first refusal closes, and what follows a repeat arrives', async () => {
-  const { peers: [n1] } = await start({ drop_refused: true });
+story('a publish that can never succeed is acknowledged and dropped, and what follows it arrives', async () => {
+  const { peers: [n1] } = await start({ events_topic: REFUSED.event.topic });
   const office = await mqttClient(n1, login);
-  await office.subscribe('meters/#');
+  await office.subscribe(['meters/reading', 'meters/picture', 'meters/last']);
   let drops = 0;
   for (const [name, message] of Object.entries(REFUSED))
-    for (const [qos, over] of [[1, 'tcp'], [2, 'tcp'], [1, 'ws']]) {
-      const id = `${name}-${qos}-${over}`;
-      await expectClose(await meter(n1, id, { over }), { ...message, qos });
-      const again = await meter(n1, id, { over });
-      const codes = await Promise.all([again.publish(message.topic, message.payload, { qos }), again.publish('meters/reading', id, { qos })]);
+    for (const [qos, over, version] of [[1, 'tcp', 4], [2, 'tcp', 4], [1, 'ws', 4], [1, 'tcp', 3]]) {
+      const id = `${name}-${qos}-${over}-${version}`;
+      const device = await meter(n1, id, { over, version, ...(version === 3 && { protocolId: 'MQIsdp' }) });
+      device.send({ cmd: 'publish', ...message });
+      const codes = await Promise.all([device.publish(message.topic, message.payload, { qos }), device.publish('meters/reading', id, { qos })]);
       assert.deepEqual(codes, [0, 0]);
-      assert.deepEqual(await textsUntilNow(office, again, 'meters/last'), [id]);
+      assert.deepEqual(await textsUntilNow(office, device, 'meters/last'), [id]);
       await n1.logged(new RegExp(` warning mqtt_dropped client="${id}" user="meter" `));
       drops++;
     }
   assert.match(await n1.metrics(), new RegExp(`^dunlin_mqtt_dropped_total ${drops}$`, 'm'));
+  assert.match(await n1.metrics(), new RegExp(`^dunlin_mqtt_refused_total ${2 * drops}$`, 'm'));
 
   // A packet may arrive in pieces that end within its topic.
-  const slow = await meter(n1, 'large-1-tcp');
+  const slow = await meter(n1, 'slow');
   const packet = encode({ cmd: 'publish', qos: 1, messageId: 7, ...REFUSED.large }, 4);
   slow.send(packet.subarray(0, 9));
   await office.ping();
@@ -55,30 +57,36 @@ story('with mqtt.drop_refused, only the first refusal closes, and what follows a
   for (let i = 0; i < 2; i++) assert.equal(await (await meter(n1, 'new', { version: 5 })).publish('debug', 'x'), 0x87);
 });
 
-story('a device that varies its client id or its topic is closed only three times', async () => {
-  const { peers: [n1] } = await start({ drop_refused: true });
-  const kinds = [(i) => meter(n1, `random-${i}`, { clean: true }), () => meter(n1, 'dated')];
-  for (const connect of kinds) {
-    for (let i = 0; i < 3; i++) await expectClose(await connect(i), { topic: `debug/${i}`, payload: 'x' });
-    for (let i = 3; i < 6; i++) assert.equal(await (await connect(i)).publish(`debug/${i}`, 'x'), 0);
-  }
+story('a publish that breaks the standard closes one connection, and its repeat blocks nothing', async () => {
+  const { peers: [n1] } = await start();
+  const invalid = ['meters/+', 'meters/7\n', ''].map((topic) => ({ topic, payload: 'x' }));
+  for (const [version, messages] of [[4, invalid], [5, [...invalid, REFUSED.large]]])
+    for (const message of messages)
+      for (const [qos, reply] of [[1, 'puback'], [2, 'pubrec']]) {
+        const packet = { cmd: 'publish', qos, messageId: 99, ...message };
+        const first = await meter(n1, 'broken', { version });
+        first.send(packet);
+        await first.closed();
+        const again = await meter(n1, 'broken', { version });
+        again.send({ ...packet, dup: true });
+        assert.equal((await again.take(reply, { messageId: 99 })).reasonCode >= 0x80, version === 5);
+        assert.equal(await again.publish('meters/reading', 'x'), 0);
+        await again.disconnect();
+      }
 });
 
 story('a refusal that may pass is never acknowledged', async () => {
-  const { peers: [n1] } = await start({ drop_refused: true }, { state_memory: '1KiB' });
+  const { peers: [n1] } = await start({}, { state_memory: '1KiB' });
   await (await mqttClient(n1, login)).publish('meters/first', 'x'.repeat(3000), { retain: true });
   for (let i = 0; i < 3; i++)
     await expectClose(await meter(n1, 'full', { clean: true }), { topic: 'meters/state', payload: 'x'.repeat(3000), retain: true });
   await n1.logged(/mqtt_refused client="full" .*no memory is left/);
 });
 
-story('without that key, each repeat closes', async () => {
-  const { peers: [n1] } = await start();
-  for (const message of Object.values(REFUSED)) for (let i = 0; i < 2; i++) await expectClose(await meter(n1, 'stuck'), message);
-  await until('the finding names a device with random ids', 20_000, async () => {
-    await expectClose(await meter(n1, `random-${Math.random()}`, { clean: true }), REFUSED.forbidden);
-    return JSON.stringify(await n1.status()).includes("client 'random-");
-  });
+story('with mqtt.drop_refused off, each refusal closes', async () => {
+  const { peers: [n1] } = await start({ drop_refused: false, events_topic: REFUSED.event.topic });
+  for (const message of Object.values(REFUSED))
+    for (const dup of [false, true]) await expectClose(await meter(n1, 'strict'), { ...message, dup });
 });
 
 story('WebSocket takes the subprotocol of MQTT 3.1, and prefers the present one', async () => {

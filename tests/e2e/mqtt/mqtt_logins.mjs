@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { startBackend } from '../lib/backend.mjs';
 import { channelOf, startMqtt } from '../lib/mqtt.mjs';
-import { conforms, endsWith, field, rawPacket, sized, textsUntilNow } from '../lib/mqtt_statements.mjs';
+import { conforms, field, rawPacket, sized, textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { story } from '../lib/peers.mjs';
 import { inSeconds, jwt } from '../lib/raw.mjs';
 
@@ -84,16 +84,17 @@ conforms('each filter is granted or refused by itself', 'MQTT-3.8.4-5 MQTT-3.9.3
   await anna.ping();
 });
 
-conforms('a forbidden message is neither published nor acknowledged as published', 'MQTT-3.3.5-2', 'MQTT-3.4.2-1 MQTT-3.5.2-1 MQTT-4.3.3-9', async ({ version, t, connect }) => {
+conforms('a forbidden message is not published, and its client goes on', 'MQTT-3.3.5-2', 'MQTT-3.4.2-1 MQTT-3.5.2-1 MQTT-4.3.3-9', async ({ version, t, connect }) => {
   const admin = await watch(connect, `home/+/${t}`);
   for (const qos of [0, 1, 2]) {
     const anna = await connect(n1, as('anna'));
     anna.send({ cmd: 'publish', topic: `home/bob/${t}`, payload: 'forbidden', qos, messageId: 1, retain: true });
-    if (qos > 0 && version === 4) {
-      await endsWith(anna);
-      continue;
+    if (qos > 0) assert.equal((await anna.take(qos === 1 ? 'puback' : 'pubrec')).reasonCode ?? 0, version === 5 ? 0x87 : 0);
+    // MQTT 3.1.1 has only the positive acknowledgement, after which the exchange goes on.
+    if (qos === 2 && version === 4) {
+      anna.send({ cmd: 'pubrel', messageId: 1 });
+      await anna.take('pubcomp');
     }
-    if (qos > 0) assert.equal((await anna.take(qos === 1 ? 'puback' : 'pubrec')).reasonCode, 0x87);
     // This message has the same packet identifier.
     assert.equal(await anna.publish(`home/anna/${t}`, 'allowed', { qos }), 0);
     assert.deepEqual(await textsUntilNow(admin, anna, `home/anna/${t}`), ['allowed']);

@@ -152,12 +152,12 @@ conforms('a packet may have the size that CONNACK allows, and no byte more', nul
   await endsWith(client, 0x95);
 });
 
-conforms('an oversized message is neither acknowledged nor delivered', '', '', async ({ t, connect }) => {
+conforms('an oversized message is not delivered', '', '', async ({ version, t, connect }) => {
   const watcher = await connect(n1);
   await watcher.subscribe(t);
   const client = await connect(n1);
   client.send({ cmd: 'publish', topic: t, qos: 1, messageId: 1, payload: Buffer.alloc(2 << 20) });
-  await endsWith(client, 0x95);
+  await (version === 5 ? endsWith(client, 0x95) : client.take('puback'));
   assert.deepEqual(await textsUntilNow(watcher, watcher, t), []);
 });
 

@@ -146,9 +146,10 @@ conforms('a topic or filter may have 249 bytes, and no more', '', '', async ({ v
   for (const topic of [t.padEnd(250, 'x'), t.padEnd(65_535, 'x')]) {
     const client = await connect(n1);
     assert.deepEqual(await client.subscribe(topic), [version === 5 ? 0x8f : 0x80]);
-    if (version === 5) assert.equal(await client.publish(topic, 'x'), 0x90);
-    else await assert.rejects(client.publish(topic, 'x'), /closed before puback/);
+    assert.equal(await client.publish(topic, 'x'), version === 5 ? 0x90 : 0);
+    if (version === 4) await n1.logged(new RegExp(` mqtt_dropped client="${client.clientId}" .* reason=0x90 `));
   }
+  assert.deepEqual(await textsUntilNow(subscriber, publisher, t.padEnd(249, 'x')), []);
 });
 
 conforms('a wildcard in the first level skips topics that begin with $', 'MQTT-4.7.2-1', 'MQTT-4.7.2-1', async ({ t, connect }) => {

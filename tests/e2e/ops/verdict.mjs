@@ -162,18 +162,6 @@ provokes(['route_stalled', 'route_loss', 'routes_differ'], async (sees) => {
   assert.deepEqual([name, way, holder, losses > 0], ['all', 'export', 'n1', true]);
 });
 
-provokes(['client_stuck'], async (sees) => {
-  const { all: [n1, e1] } = await startMqtt({ peers: 1, edges: 1 });
-  for (let i = 0; i < 2; i++) {
-    const meter = await mqttClient(e1, { version: 4, clientId: 'meter' });
-    meter.send({ cmd: 'publish', topic: 'x'.repeat(300), payload: '', qos: 1, messageId: 1 });
-    await meter.closed();
-  }
-  const { reason, remedy } = await sees('client_stuck', n1, e1);
-  assert.match(reason, /client 'meter'/);
-  assert.match(remedy, /mqtt\.drop_refused/);
-});
-
 provokes(['values_full'], async (sees) => {
   const cluster = await startCluster({ edges: 1, extra: set('namespaces..last_value=true', 'store.state_memory=10KiB') });
   await call(cluster.peers[0], 'publish', { channel: 'large', data: 'x'.repeat(9000) });

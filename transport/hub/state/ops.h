@@ -93,9 +93,6 @@ struct hub_ops {
     /* Reports a refused request with its headers Origin and Host, if any. May be NULL. */
     void (*page_refused)(void *ctx, enum hub_page_refusal cause, struct dun_slice origin,
                          struct dun_slice host);
-    /* Records a refusal in the connection @conn. @hash stands for what is repeated. Returns true if
-     * another connection has had the same one, and then reports @stuck unless that is NULL. May be NULL. */
-    bool (*is_repeat)(void *ctx, uint64_t hash, uint64_t conn, const struct hub_stuck *stuck);
     /* Counts @s, a proxy's connection, as one of the address in s->ip, until address_give() or its
      * end. @connects: also as a new one. NULL: addresses have no limits. Errors: as user_take. */
     dun_err (*address_take)(void *ctx, struct session *s, bool connects);

@@ -182,13 +182,6 @@ static void write_mqtt(struct json_obj *report, const struct hub_status *st)
     if (!st->node.edge.cached) json_obj_u64_always(&o, "sessions", st->store.sessions);
     json_obj_bool(&o, "needs_upgrade",
                   level != FORMAT_LEVEL_NONE && !format_is_allowed(FORMAT_SESSIONS, level));
-    if (st->stuck.at_ms != 0) {
-        struct json_obj client = json_obj_object(&o, "stuck");
-        json_obj_str(&client, "client_id", st->stuck.client);
-        json_obj_str(&client, "user", st->stuck.user);
-        json_obj_str(&client, "topic", st->stuck.topic);
-        json_obj_end(&client);
-    }
     json_obj_end(&o);
 }
 

@@ -109,8 +109,7 @@ static bool run_packet(struct mqtt_conn *c, struct dun_slice bytes)
     struct mqtt_problem problem;
     dun_err e = mqtt_decode(bytes, c->version, &p, &problem);
     if (c->state == MQTT_NEW) c->version = (uint8_t)p.connect.version;
-    if (e != DUN_OK) mqtt_conn_refuse(c, dun_slice("", 0), problem);
-    return e == DUN_OK && run_within_rate(c, &p);
+    return e == DUN_OK ? run_within_rate(c, &p) : mqtt_on_bad_packet(c, bytes, bytes.len, problem);
 }
 
 static void refuse_large(struct mqtt_conn *c, struct dun_slice bytes, size_t len, size_t max)
@@ -119,7 +118,7 @@ static void refuse_large(struct mqtt_conn *c, struct dun_slice bytes, size_t len
     snprintf(why, sizeof why, "the packet has %zu bytes, but %s %zu", len,
              c->state == MQTT_CONNECTED ? "store.max_message_size allows" : "a CONNECT may have",
              max);
-    if (!mqtt_on_large_packet(c, bytes, len, why)) refuse(c, MQTT_TOO_LARGE, why);
+    c->waits = !mqtt_on_bad_packet(c, bytes, len, (struct mqtt_problem){MQTT_TOO_LARGE, why});
 }
 
 /* Returns the length of the packet at the front of @bytes, or 0 unless all of it is there. */
@@ -159,12 +158,9 @@ static size_t run_packets(struct mqtt_conn *c, struct dun_slice bytes)
             return used;
         struct dun_slice rest = dun_slice(bytes.data + used, bytes.len - used);
         size_t len = mqtt_is_skipping(c) ? 0 : whole_packet(c, rest);
-        if (mqtt_is_skipping(c)) {
-            len = mqtt_skip_input(c, rest.len);
-        } else {
-            c->waits = len != 0 && !run_packet(c, dun_slice(rest.data, len));
-            if (len == 0 || c->waits) return used;
-        }
+        if (len != 0) c->waits = !run_packet(c, dun_slice(rest.data, len));
+        if (mqtt_is_skipping(c)) len = mqtt_skip_input(c, rest.len);
+        if (len == 0 || c->waits) return used;
         session_charge(s, WORK_COMMAND + len);
         used += len;
     }

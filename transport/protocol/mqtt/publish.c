@@ -1,12 +1,13 @@
 /* transport/protocol/mqtt/publish.c: see the header. */
 #include "transport/protocol/mqtt/publish.h"
 
-#include "transport/codec/utf8.h"
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/rules.h"
 
 enum {
     REPLIES_MAX = 1024, /* that wait for an earlier one; then the client is not read */
+    /* No client repeats a publish with QoS 0, so a larger one is not worth reading to its end. */
+    QOS_0_SKIP_MAX = 16 << 20,
     TAG_MASK = 0xffffff,
     TAG_HAS_REPLY = TAG_MASK + 1 /* a publish with QoS 0 has the tag 0 */
 };
@@ -77,55 +78,26 @@ static void settle(struct mqtt_conn *c, uint32_t tag, struct mqtt_problem proble
     w->replies_sent = 0;
 }
 
-/* Firmware may take a new client id for each connection, or put the time into its topic, so that it never repeats
- * a refusal exactly. Returns true once refusals have closed CLOSES_MAX connections that may be of this device. */
-static bool keeps_failing(const struct mqtt_conn *c, const struct hub_stuck *stuck)
-{
-    enum { CLOSES_MAX = 3, PERIOD_MS = 10 * 60 * 1000 };
-    const struct session *s = c->session;
-    const struct hub_ops *ops = &s->hub->ops;
-    uint64_t device = c->expiry_s != 0 ? c->publisher
-                                       : 5 * store_fixed_hash(dun_blob_text(c->who.user)) +
-                                             store_fixed_hash(dun_slice(s->ip.at, sizeof s->ip.at));
-    /* A few refusals in a month are no reason for a finding. */
-    if (stuck != NULL) device += stuck->at_ms / PERIOD_MS * CLOSES_MAX;
-    /* Each connection takes the first entry that no other has. */
-    for (uint32_t i = 1; i <= CLOSES_MAX; i++)
-        if (!ops->is_repeat(ops->ctx, device + i, c->node.hash, i == CLOSES_MAX ? stuck : NULL))
-            return false;
-    return true;
-}
-
-/* Records a permanent refusal of a publish that awaits a reply. Returns true if it is to be acknowledged and
- * dropped, and has then logged that. */
-static bool drops_repeat(struct mqtt_conn *c, struct dun_slice topic, struct mqtt_problem problem)
+/* Logs and counts the refusal of a publish. Returns what the reply for @tag is to say. */
+static struct mqtt_problem report_refusal(const struct mqtt_conn *c, uint32_t tag,
+                                          struct dun_slice topic, struct mqtt_problem problem,
+                                          bool is_permanent)
 {
     struct hub *h = c->session->hub;
-    bool drops = h->options->mqtt.drop_refused;
-    if (c->version == MQTT_5 || h->ops.is_repeat == NULL) return false;
-    uint64_t who = c->is_assigned ? store_fixed_hash(dun_blob_text(c->who.user)) : c->publisher;
-    struct hub_stuck stuck = {.at_ms = h->now_ms};
-    utf8_for_log(dun_blob_text(c->client), stuck.client, sizeof stuck.client);
-    utf8_for_log(dun_blob_text(c->who.user), stuck.user, sizeof stuck.user);
-    utf8_for_log(topic, stuck.topic, sizeof stuck.topic);
-    const struct hub_stuck *report = drops ? NULL : &stuck;
-    bool is_repeat =
-        h->ops.is_repeat(h->ops.ctx, 5 * who + store_fixed_hash(topic), c->node.hash, report) ||
-        keeps_failing(c, report);
-    if (!is_repeat || !drops) return false;
+    if (tag == 0 || !is_permanent || c->version == MQTT_5 || !h->options->mqtt.drop_refused) {
+        mqtt_log_refusal(c, topic, problem);
+        return problem;
+    }
+    counter_add(&h->counters, COUNTER_MQTT_REFUSED, 1);
     counter_add(&h->counters, COUNTER_MQTT_DROPPED, 1);
     mqtt_log(c, "mqtt_dropped", topic, problem);
-    return true;
+    return (struct mqtt_problem){0};
 }
 
 static void refuse_publish(struct mqtt_conn *c, uint32_t tag, struct dun_slice topic,
                            struct mqtt_problem problem, bool is_permanent)
 {
-    if (tag != 0 && is_permanent && drops_repeat(c, topic, problem))
-        problem = (struct mqtt_problem){0};
-    else
-        mqtt_log_refusal(c, topic, problem);
-    settle(c, tag, problem);
+    settle(c, tag, report_refusal(c, tag, topic, problem, is_permanent));
 }
 
 static void settle_error(struct mqtt_conn *c, uint32_t tag, struct dun_slice topic, dun_err e)
@@ -275,20 +247,47 @@ bool mqtt_on_publish(struct mqtt_conn *c, const struct mqtt_packet *p)
     return true;
 }
 
-bool mqtt_on_large_packet(struct mqtt_conn *c, struct dun_slice bytes, size_t len, const char *why)
+/* Returns true if the connection may outlive the packet that begins as @p. Both standards demand a close for a
+ * packet that breaks them, so only its repeat is skipped. MQTT 3 has no rule on sizes. */
+static bool may_skip(const struct mqtt_conn *c, const struct mqtt_packet *p, size_t len,
+                     enum mqtt_reason reason)
+{
+    uint8_t qos = p->publish.message.qos;
+    bool is_legal = reason == MQTT_TOO_LARGE && c->version != MQTT_5;
+    if (c->state != MQTT_CONNECTED || p->type != MQTT_PUBLISH || qos == 3 ||
+        !c->session->hub->options->mqtt.drop_refused)
+        return false;
+    /* The packet may change an alias, whose later messages would then reach the wrong topic. */
+    if (c->work != NULL && c->work->aliases != NULL) return false;
+    return qos == 0 ? is_legal && len <= QOS_0_SKIP_MAX : is_legal || p->publish.dup;
+}
+
+bool mqtt_on_bad_packet(struct mqtt_conn *c, struct dun_slice bytes, size_t len,
+                        struct mqtt_problem problem)
 {
     struct mqtt_packet p;
     bool has_head = mqtt_peek_publish(bytes, &p);
     const struct mqtt_message *m = &p.publish.message;
-    if (c->state != MQTT_CONNECTED || c->version == MQTT_5 || p.type != MQTT_PUBLISH ||
-        m->qos == 0 || m->qos == 3)
-        return false;
-    if (!has_head) return c->session->hub->options->mqtt.drop_refused && bytes.len < len;
-    if (p.id == 0 || !drops_repeat(c, m->topic, (struct mqtt_problem){MQTT_TOO_LARGE, why}))
-        return false;
-    uint32_t tag = owe_reply(c, m->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p.id);
-    c->work->skip_tag = tag;
-    c->work->skip_bytes = (uint32_t)len;
+    bool is_known = has_head ? m->qos == 0 || p.id != 0 : bytes.len < len;
+    if (!is_known || !may_skip(c, &p, len, problem.reason)) {
+        mqtt_conn_refuse(c, dun_slice("", 0), problem);
+        return true;
+    }
+    if (!has_head) return true;
+    if (reply_count(c->work) >= REPLIES_MAX) return false;
+    struct mqtt_work *w = mqtt_work(c);
+    w->skip_bytes = (uint32_t)len;
+    w->skip_tag = m->qos == 0 ? 0 : owe_reply(c, m->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, p.id);
+    problem = report_refusal(c, w->skip_tag, m->topic, problem, true);
+    if (c->version == MQTT_5) {
+        /* An acknowledgement has no reason code for a packet that is malformed or too large. */
+        if (problem.reason != MQTT_BAD_TOPIC)
+            problem =
+                (struct mqtt_problem){MQTT_UNSPECIFIED, "the packet is malformed or too large"};
+        if (w->received < MQTT_RECEIVE_MAX) w->received++;
+        settle(c, w->skip_tag, problem);
+        w->skip_tag = 0;
+    }
     return true;
 }
 

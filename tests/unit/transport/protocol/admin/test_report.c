@@ -44,7 +44,6 @@ static void the_state_and_the_settings_come_back(void **state)
                              .drain = {.drained = true, .moved = 7},
                              .counters[COUNTER_CLIENTS] = 8,
                              .store.sessions = 9,
-                             .stuck = {"meter", "fleet", "debug", 1},
                              .store.state_bytes_max = 1,
                              .limits.store_bytes = 10};
     memset(&st.node.identity.other.label.cluster, 1, sizeof(struct dun_id));
@@ -63,9 +62,6 @@ static void the_state_and_the_settings_come_back(void **state)
     assert_true(r.voters_wanted == 3 && r.stop_reserved_s == 60 && r.clients_moved == 7 &&
                 r.clients == 8);
     assert_true(r.mqtt.sessions == 9 && r.mqtt.needs_upgrade && r.figures.store_max == 10);
-    assert_text(r.mqtt.stuck.client_id, "meter");
-    assert_text(r.mqtt.stuck.user, "fleet");
-    assert_text(r.mqtt.stuck.topic, "debug");
     assert_true(r.figures.spare.is_present && r.figures.spare.value == -1);
     assert_text(field(r.change, "to"), "[\"n4\"]");
     assert_text(r.two_clusters, "x1");
