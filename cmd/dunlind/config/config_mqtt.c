@@ -19,11 +19,11 @@ const char *config_mqtt_listen(const struct config *c)
     return listens ? c->mqtt.listen : NULL;
 }
 
-/* A generated file may spell out these defaults, which ask for nothing. */
+/* A generated file may spell out a default, or switch a feature off. Neither asks for anything. */
 static bool is_switched_off(const struct config *c, const struct key *k)
 {
     const void *value = (const char *)c + k->offset;
-    if (k->kind == BOOL) return !*(const bool *)value;
+    if (k->kind == BOOL) return !*(const bool *)value || k->preset != NULL;
     return k->kind == DURATION && *(const uint64_t *)value == 0;
 }
 

@@ -424,8 +424,8 @@
     client may read.
 - key: mqtt.drop_refused
   meaning: >-
-    Acknowledges and drops a [refused publish](../build/mqtt.md#refusals) that a client of MQTT 3.1 or 3.1.1 repeats in
-    another connection, if the refusal is permanent. Otherwise each repeat closes the connection again.
+    Acknowledges, drops and logs a [refused publish](../build/mqtt.md#refusals) of MQTT 3.1 or 3.1.1 that can never
+    succeed. With `false`, the connection is closed, and a client that repeats the publish gets no later one through.
 - key: mqtt.will_grace
   default_means: no grace
   meaning: >-

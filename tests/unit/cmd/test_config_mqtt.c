@@ -109,7 +109,8 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
     static const char *const t[][2] = {
         {"mqtt: {listen: ':1883'}", "mqtt.listen: MQTT is off; set mqtt.namespace"},
         {"mqtt: {users: {a: {password: hunter2}}}", "mqtt.users: MQTT is off"},
-        {"mqtt: {drop_refused: true, will_grace: 0}", "mqtt.drop_refused: MQTT is off"},
+        {"mqtt: {require_certificate: true, drop_refused: true, will_grace: 0}",
+         "mqtt.require_certificate: MQTT is off"},
         {"mqtt: {drop_refused: false, will_grace: 1s}", "mqtt.will_grace: MQTT is off"},
         {"mqtt: {namespace: m, users: {a: {password: hunter2}}}", "is no tree"},
         {"mqtt: {namespace: '@m'}", "write namespaces: [{name: \"@m\"}]"},
