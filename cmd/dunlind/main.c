@@ -14,7 +14,6 @@
 #include "cmd/dunlind/config/config_listen.h"
 #include "cmd/dunlind/config/config_mqtt.h"
 #include "cmd/dunlind/config/config_resources.h"
-#include "cmd/dunlind/config/config_resume.h"
 #include "cmd/dunlind/config/config_tls.h"
 #include "cmd/dunlind/config/config_token.h"
 #include "cmd/dunlind/config/config_voters.h"
@@ -334,7 +333,6 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
     if (c->insecure) warn_insecure(a, c);
     reload_log_warnings(c, &a->log);
     warn_about_access(a, c);
-    config_resume_log(c, &a->log);
     warn_memory_limit(a, c);
     struct link_ops link = link_ops(a->link);
     dun_err e = loop_start(a->loop, &n, &link, boot, why, why_size);
@@ -372,8 +370,6 @@ static void reload(struct app *a)
         struct node_config file = {0};
         config_voters_apply(next, &file);
         loop_set_file_voters(a->loop, &file);
-        config_resume_log(next,
-                          &a->log); /* a remedy that waits for a restart has its own warning */
     }
     config_deinit(next);
     dun_free(next);
@@ -594,7 +590,6 @@ static int run_program(int argc, char **argv)
     if (status == -1 && cl.restored && app.config.store_dir == NULL)
         status = fail(DUN_E_CONFIG, "--restored needs store.dir");
     if (cl.check) options_tell_checked_file(&app.config, cl.file);
-    if (status == -1 && (cl.check || cl.print)) config_resume_warn(&app.config);
     if (cl.check || cl.print) tell("warning: ", &app.config.warnings); /* a start logs them */
     if (status == -1 && cl.print) print(&app.config);
     if (status == -1 && cl.check) status = check_feed(&app.config);

@@ -314,7 +314,6 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_faults 400 LOAD 2)
   dun_e2e_test(kafka_lossless 900 LOAD 3 MEASURES)
   dun_e2e_test(confined 400 LOAD 2) # needs no broker, only librdkafka
-  dun_e2e_test(no_resume 200) # likewise
   dun_e2e_test(kafka_login 400 LOAD 2)
   dun_e2e_test(kafka_publish 900 LOAD 3)
   dun_e2e_test(kafka_routes 900 LOAD 3)

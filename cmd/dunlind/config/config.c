@@ -890,10 +890,8 @@ void config_deinit(struct config *c)
 
 void config_set_dev(struct config *c)
 {
-    static const char *const options[][2] = {{"history_size", "1000"},
-                                             {"history_ttl", "300s"},
-                                             {"force_recovery", "true"},
-                                             {"presence", "true"}};
+    static const char *const options[][2] = {
+        {"history_size", "1000"}, {"history_ttl", "300s"}, {"presence", "true"}};
     const struct config_source at = {.from = dun_slice_str("--dev")};
     c->dev = true;
     config_set(c, "client.insecure", "true", at);

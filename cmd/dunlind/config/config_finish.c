@@ -216,6 +216,14 @@ static void check_history(struct config *c, uint32_t index)
     }
 }
 
+/* An SDK resumes only a subscription that was recoverable, and few applications ask for that. */
+static void set_recovery_default(struct config *c, uint32_t n)
+{
+    struct hub_namespace *ns = &c->namespaces[n];
+    if (!option_is_given(c, n, "force_recovery"))
+        ns->force_recovery = hub_namespace_has_history(ns);
+}
+
 static bool is_meant_to_vote(const struct config *c)
 {
     for (uint32_t i = 0; c->name != NULL && i < c->voters.count; i++)
@@ -291,6 +299,7 @@ void config_finish(struct config *c)
     check_path_prefix(c);
     for (uint32_t i = 0; i < c->namespace_count; i++) {
         check_history(c, i);
+        set_recovery_default(c, i);
         check_max_memory(c, i);
     }
     /* Without a key peers may talk over loopback only. */

@@ -32,15 +32,6 @@ static void set_history_defaults(struct config *c, uint32_t n)
     if (none || ns->latest || ns->source == HUB_SOURCE_OUT) return;
     if (!size) ns->store.history_size = 100;
     if (!ttl) ns->store.history_ttl_ms = 5 * 60 * 1000;
-    if (!option_is_given(c, n, "force_recovery")) ns->force_recovery = true;
-}
-
-static void set_root_defaults(struct config *c, uint32_t n)
-{
-    /* A list of what users may have would mean nothing in a namespace that is open to all. */
-    if (!option_is_given(c, n, "allow_subscribe_for_client"))
-        c->namespaces[n].allow_subscribe_for_client = !option_is_given(c, n, "subscribe_patterns");
-    set_history_defaults(c, n);
 }
 
 /* Options that are on, though the direction leaves them nothing to do. */
@@ -100,7 +91,6 @@ static void finish_latest(struct config *c, uint32_t n)
     ns->store.history_size = 1;
     ns->store.history_ttl_ms = forever_ms;
     ns->force_recovery_mode = 1;
-    if (!option_is_given(c, n, "force_recovery")) ns->force_recovery = true;
 }
 
 static void finish_payload(struct config *c, uint32_t n)
@@ -251,7 +241,7 @@ static void finish_root(struct config *c, uint32_t n)
                 "has the topics of kafka.topics, as /TOPIC/KEY; write this in a namespace with "
                 "a name");
     c->namespaces[n].source = HUB_SOURCE_IN + c->kafka.feeds[n].direction;
-    set_root_defaults(c, n);
+    set_history_defaults(c, n);
     finish_records(c, n);
     check_direction(c, n);
 }

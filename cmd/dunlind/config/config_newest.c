@@ -14,7 +14,6 @@ static void set_history_defaults(struct config *c, uint32_t n)
         ns->store.history_size = ns->conflation_ms != 0 ? 1 : HISTORY_SIZE;
     if (!option_is_given(c, n, "history_ttl") && ns->store.history_ttl_ms == 0)
         ns->store.history_ttl_ms = short_lived ? ns->last_value_ttl_ms : HISTORY_TTL_MS;
-    if (!option_is_given(c, n, "force_recovery")) ns->force_recovery = true;
 }
 
 static void check_lifetime(struct config *c, uint32_t n)

@@ -67,7 +67,8 @@ const NAMESPACES = {
   bytes: { ...OPEN, ...HISTORY, publication_data_format: 'binary' },
   asked: { ...HISTORY, subscribe_proxy_enabled: true, publish_proxy_enabled: true },
 };
-const namespaces = Object.entries(NAMESPACES).map(([name, options]) => ({ name, ...options }));
+// The default of force_recovery differs, so both servers get it written out.
+const namespaces = Object.entries(NAMESPACES).map(([name, options]) => ({ name, force_recovery: false, ...options }));
 const pem = (pair) => pair.publicKey.export({ type: 'spki', format: 'pem' });
 const ROUTES = ['websocket', 'sse', 'http_stream', 'uni_websocket', 'uni_sse', 'uni_http_stream'];
 const STATIC_HEADERS = { 'X-Static': 'a fixed value' };

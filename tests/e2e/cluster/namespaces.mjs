@@ -30,7 +30,7 @@ async function resume(peer, transport, channel, { epoch, offset }) {
 }
 
 story('a position from a peer with more history gets a gap on every transport', async () => {
-  const there = { bare: '', short: history(1), closed: 'history_size: 9, history_ttl: 600s' };
+  const there = { bare: '', short: history(1), closed: 'history_size: 9, history_ttl: 600s, force_recovery: false' };
   const config = (peer) =>
     text(...Object.entries(there).map(([name, less]) => `name: ${name}, ${peer.name === 'n1' ? history(9) : less}`));
   const [n1, n2] = (await startCluster({ config })).peers;

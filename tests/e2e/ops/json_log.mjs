@@ -66,13 +66,13 @@ story("a process's last words are JSON", async () => {
 });
 
 story('dunlin dev shows only the lines that matter', async () => {
-  const history = ['--set', 'namespaces.a.history_size=1', '--set', 'namespaces.a.history_ttl=1m'];
+  const doubtful = ['--set', 'store.sync=background'];
   const port = String(await devPort(1));
-  const dev = run(dunlin, ['dev', '--peers', '1', '--port', port, '--dir', scratchDir(), '--', ...AS_JSON, ...history]);
+  const dev = run(dunlin, ['dev', '--peers', '1', '--port', port, '--dir', scratchDir(), '--', ...AS_JSON, ...doubtful]);
   await until('it is ready', patience(60_000), () => /^ready/m.test(dev.stdout));
   dev.child.kill('SIGINT');
   await dev.exited;
-  assert.match(dev.stderr, /^n1 \{.*"event":"no_resume"/m);
+  assert.match(dev.stderr, /^n1 \{.*"event":"config_warning"/m);
   assert.doesNotMatch(dev.stderr, /"event":"(listening|insecure)"/);
   assert.ok(entriesOf(readFileSync(join(scratchDir(), 'n1.log'), 'utf8')).some(({ event }) => event === 'listening'));
 });

@@ -39,7 +39,7 @@ ${['connect', 'refresh', 'subscribe', 'publish', 'rpc'].map((kind) => `  ${kind}
   emulated_headers: [Authorization, X-Tenant, X-Note]
 namespaces:
   - {name: "", history_size: 100, history_ttl: 300s, presence: true, allow_presence_for_client: true,
-     allow_subscribe_for_client: true, subscribe_proxy_enabled: true, publish_proxy_enabled: true}
+     force_recovery: false, allow_subscribe_for_client: true, subscribe_proxy_enabled: true, publish_proxy_enabled: true}
 `,
 }).then(({ peers }) => peers[0]);
 const peer = await startPeer('3s');

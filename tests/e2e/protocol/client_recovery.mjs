@@ -10,17 +10,21 @@ import { until } from '../lib/wait.mjs';
 
 const SECRET = 'a-secret-that-is-long-enough-for-a-peer';
 const HISTORY = 'allow_subscribe_for_client: true, history_size: 10, history_ttl: 1h';
+const UNFORCED = `${HISTORY}, force_recovery: false`;
 const config = `
 token: {hmac_secret: ${SECRET}}
 api: {key: ${SECRET}}
 namespaces:
-  - {name: allowed, ${HISTORY}, allow_recovery: true}
-  - {name: readable, ${HISTORY}, allow_history_for_subscriber: true}
-  - {name: denied, ${HISTORY}}
+  - {name: usual, ${HISTORY}}
+  - {name: allowed, ${UNFORCED}, allow_recovery: true}
+  - {name: readable, ${UNFORCED}, allow_history_for_subscriber: true}
+  - {name: denied, ${UNFORCED}}
   - {name: none, allow_subscribe_for_client: true}
 `;
 // Each row has the channel, the options of the client and of the subscription, and whether it recovers.
 const CASES = [
+  ['usual:a', {}, undefined, true],
+  ['usual:b', { recoverable: false }, {}, true],
   ['allowed:a', {}, undefined, true],
   ['readable:a', {}, { recoverable: undefined }, true],
   ['allowed:b', {}, { recoverable: false }, false],

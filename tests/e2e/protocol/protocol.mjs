@@ -13,7 +13,7 @@ client: {insecure: true}
 namespaces:
   - {name: "", history_size: 1000, history_ttl: 300s, force_recovery: true, presence: true}
   - {name: few, history_size: 3, history_ttl: 300s, force_recovery: true}
-  - {name: asked, history_size: 100, history_ttl: 300s, allow_recovery: true}
+  - {name: asked, history_size: 100, history_ttl: 300s, force_recovery: false, allow_recovery: true}
   - {name: plain}
   - {name: joins, history_size: 10, history_ttl: 300s, presence: true, join_leave: true,
      force_push_join_leave: true}

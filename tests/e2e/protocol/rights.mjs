@@ -56,6 +56,7 @@ function startPeer(insecure, asksBackend) {
     name,
     history_size: 10,
     history_ttl: '300s',
+    force_recovery: false,
     ...Object.fromEntries(['presence', 'join_leave', ...options].map((option) => [option, true])),
   }));
   const config = JSON.stringify({
@@ -355,7 +356,7 @@ const ROWS = {
   ],
   'Your backend subscribes the client through the HTTP API.': [apiSubscribe({}), apiSubscribe({ expire_at: FUTURE })],
   "Your backend calls the HTTP API's `subscribe` with an `expire_at` in the past; the error goes to your backend.": [apiSubscribe({ expire_at: PAST })],
-  'The client resumes in a namespace with `force_recovery` or `allow_recovery`.': [
+  'The client resumes in a namespace with `force_recovery`, which is the default, or with `allow_recovery`.': [
     resume('forced'),
     resume('recovery'),
     ...Object.values(overrideRecovery('open', true)),
@@ -518,11 +519,8 @@ story('every transport grants what docs/reference/rights.md says', async () => {
   assert.equal(faults.length, 0, faults.join('\n'));
 });
 
-story('the log, the tool and dunlin-client report that a resume is not allowed', async (t) => {
+story('the tool and dunlin-client report that a resume is not allowed', async (t) => {
   const peer = await startPeer(false, false);
-  const warned = peer.log.flatMap((line) => /no_resume namespace="(\w+)"/.exec(line)?.[1] ?? []);
-  assert.deepEqual(warned, ['closed', 'open', 'anonymous', 'limited', 'asks', 'proxied', 'recovery', 'clients', 'subscribers', 'pushed']);
-
   const { epoch } = await call(peer, 'publish', { channel: 'open:a', data: 1 }, KEY);
   const token = jwt(SECRET, { sub: 'anna' });
   const tool = run(dunlin, ['sub', 'open:a', '--since', `${epoch}:0`, '--token', token, '--server', peer.url]);

@@ -18,7 +18,7 @@ api: {key: ${KEY}}
 token: {hmac_secret: "${SECRET}"}
 namespaces:
   - {name: "", history_size: 100, history_ttl: 300s, force_recovery: true, presence: true, force_push_join_leave: true}
-  - {name: short, history_size: 3, history_ttl: 300s, allow_recovery: true}
+  - {name: short, history_size: 3, history_ttl: 300s, force_recovery: false, allow_recovery: true}
   - {name: live}
   - {name: team, allow_user_limited_channels: true}
 `,

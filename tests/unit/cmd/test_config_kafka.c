@@ -95,7 +95,7 @@ static void topics_have_channels_that_can_be_resumed(void **state)
 
     const struct hub_namespace *root = namespace_of("/");
     assert_int_equal(root->source, HUB_SOURCE_IN);
-    assert_true(root->force_recovery && root->allow_subscribe_for_client);
+    assert_true(root->force_recovery && !root->allow_subscribe_for_client);
 }
 
 static void what_is_written_replaces_the_defaults_of_topics(void **state)
@@ -104,13 +104,13 @@ static void what_is_written_replaces_the_defaults_of_topics(void **state)
     static const char *const t[][2] = {{"kafka.brokers", "k:1"},
                                        {"kafka.topics", "a"},
                                        {"namespaces./.history_size", "7"},
-                                       {"namespaces./.allow_subscribe_for_client", "false"},
+                                       {"namespaces./.allow_subscribe_for_client", "true"},
                                        {"namespaces./.kafka_direction", "both"}};
     assert_true(kafka_of(t, DUN_COUNT(t)));
     const struct hub_namespace *root = namespace_of("/");
     assert_int_equal(root->store.history_size, 7);
     assert_int_equal(root->store.history_ttl_ms, 300000);
-    assert_true(root->force_recovery && !root->allow_subscribe_for_client);
+    assert_true(root->force_recovery && root->allow_subscribe_for_client);
     assert_int_equal(root->source, HUB_SOURCE_BOTH);
     assert_true(o.rules[0].in && o.rules[0].out);
 }

@@ -44,9 +44,12 @@ static void one_option_is_enough(void **state)
         {"conflation=10ms history_size=7", 7, 300000, 10},
         {"conflation=1m", 1, 300000, 60000},
         {"conflation=off", 0, 0, 0},
+        {"history_size=5 history_ttl=1h", 5, 3600000, 0},
+        {"history_size=5 history_ttl=1h allow_recovery=true", 5, 3600000, 0},
         {"conflation=false", 0, 0, 0},
 #ifdef DUN_KAFKA
         {"kafka.brokers=k:9092 kafka_topic=t last_value=true", 1, 1ULL << 40, 0},
+        {"kafka.brokers=k:9092 kafka_topic=t history_size=5 history_ttl=1h", 5, 3600000, 0},
 #endif
     };
     (void)state;
