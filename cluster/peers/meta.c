@@ -68,6 +68,20 @@ static void write_zone(const char *name, struct dun_buf *out)
     mp_write_bytes(out, dun_slice_str(strlen(name) <= META_ZONE_MAX ? name : cut));
 }
 
+/* A reader finds each field by its place, so one that does not fit ends the metadata.
+ * The hash of the namespaces includes their defaults. It has a field that release 0.5.0 does not
+ * read, because peers with the same file must not report a difference during an upgrade. */
+static void write_optional(const struct local *local, const char *zone, struct dun_buf *out)
+{
+    bool has_more = local->state.namespaces != 0 || strlen(zone) > META_ZONE_MAX;
+    if (local->config.credentials != NULL || has_more)
+        write_credentials(local->config.credentials, out);
+    if (!has_more || out->len + LENGTH_BYTES + strlen(zone) > DUN_META_MAX) return;
+    mp_write_bytes(out, dun_slice_str(zone));
+    if (out->len + 1 + sizeof(uint64_t) <= DUN_META_MAX)
+        mp_write_uint(out, local->state.namespaces);
+}
+
 void meta_write(const struct groups *groups, struct dun_buf *out)
 {
     const struct local *local = groups->local;
@@ -96,7 +110,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     bool has_id = !dun_id_is_none(groups->shared.cluster);
     mp_write_uint(out, has_id ? META_READS_0_3 | state->level << META_LEVEL_SHIFT : 0);
     mp_write_bool(out, state->ready);
-    mp_write_uint(out, state->namespaces);
+    mp_write_uint(out, 0); /* Release 0.5.0 has its hash of the namespaces here. */
     mp_write_uint(
         out,
         (state->replicates ? META_REPLICATES : 0u) | (state->has_history ? META_HISTORY : 0u) |
@@ -112,10 +126,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     const char *zone = c->zone != NULL ? c->zone : "";
     write_zone(zone, out);
     mp_write_uint(out, local->cluster_name_hash);
-    bool zone_is_cut = strlen(zone) > META_ZONE_MAX;
-    if (c->credentials != NULL || zone_is_cut) write_credentials(c->credentials, out);
-    if (zone_is_cut && out->len + LENGTH_BYTES + strlen(zone) <= DUN_META_MAX)
-        mp_write_bytes(out, dun_slice_str(zone));
+    write_optional(local, zone, out);
 }
 
 static uint32_t read_level_max(struct mp_reader *r)
@@ -142,7 +153,7 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
         m->state.level_max = read_level_max(&r);
         m->state.level = mp_read_uint(&r) >> META_LEVEL_SHIFT & FORMAT_LEVEL_MAX;
         m->state.ready = mp_read_bool(&r);
-        m->state.namespaces = mp_read_uint(&r);
+        (void)mp_read_uint(&r); /* see write_optional() */
         uint64_t flags = mp_read_uint(&r);
         m->state.replicates = (flags & META_REPLICATES) != 0;
         m->state.has_history = (flags & META_HISTORY) != 0;
@@ -168,6 +179,7 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     if (mp_ok(&r) && !mp_at_end(&r)) m->cluster_name_hash = mp_read_uint(&r);
     if (mp_ok(&r) && !mp_at_end(&r)) m->credentials = mp_read_bytes(&r, DUN_META_MAX);
     m->zone_name = mp_ok(&r) && !mp_at_end(&r) ? mp_read_bytes(&r, DUN_ZONE_MAX) : m->zone;
+    if (mp_ok(&r) && !mp_at_end(&r)) m->state.namespaces = mp_read_uint(&r);
     return mp_ok(&r);
 }
 
