@@ -12,7 +12,6 @@ x-peer: &peer
     - --set=namespaces..allow_subscribe_for_client=true
     - --set=namespaces..history_size=10000
     - --set=namespaces..history_ttl=300s
-    - --set=namespaces..force_recovery=true
   environment:
     DUNLIN_CLUSTER_KEY: ${DUNLIN_CLUSTER_KEY:?put it into .env, see docs/start/install.md}
     DUNLIN_API_KEY: ${DUNLIN_API_KEY:?put it into .env, see docs/start/install.md}

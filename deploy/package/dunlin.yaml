@@ -42,8 +42,8 @@ store:
   dir: /var/lib/dunlin
 
 # To bring the topic "prices" of Kafka to clients, add kafka: {brokers: ["kafka1:9092"], topics: [prices]}
-# Its record with the key EURUSD is a message in /prices/EURUSD, where every client whose token names a
-# user may subscribe. Passwords and TLS: see the manual.
+# Its record with the key EURUSD is a message in /prices/EURUSD. To let every user read every key, add the
+# namespace {name: /, allow_subscribe_for_client: true} below. Passwords and TLS: see the manual.
 
 # For MQTT on port 1883, add mqtt: {namespace: "@mqtt", users_file: /etc/dunlin/mqtt-users.yaml}
 # and the namespace {name: "@mqtt"} below. Users, rights and TLS: /usr/share/doc/dunlin/docs/build/mqtt.md
@@ -54,5 +54,4 @@ namespaces:
   - name: ""
     history_size: 10000
     history_ttl: 300s
-    force_recovery: true
     allow_subscribe_for_client: true

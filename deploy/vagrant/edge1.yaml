@@ -15,4 +15,4 @@ replication: {listen: 192.168.56.31:7947}
 store: {max_memory: 256MiB}
 namespaces:
   # Enough for clients that were away for minutes to miss nothing at hundreds of messages a second.
-  - {name: "", history_size: 20000, history_ttl: 1h, force_recovery: true, presence: true}
+  - {name: "", history_size: 20000, history_ttl: 1h, presence: true}
