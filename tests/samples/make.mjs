@@ -6,9 +6,11 @@ import { fileURLToPath } from 'node:url';
 import { checkStore, diskCluster } from '../e2e/lib/disk.mjs';
 import { dunlin } from '../e2e/lib/env.mjs';
 import { call } from '../e2e/lib/http.mjs';
+import { startKafka } from '../e2e/lib/kafka.mjs';
 import { story } from '../e2e/lib/peers.mjs';
 import { until } from '../e2e/lib/wait.mjs';
-import { MQTT_FLAGS, makeMqttState } from './mqtt_state.mjs';
+import { MQTT_FLAGS, makeBacklogs, makeMqttState } from './mqtt_state.mjs';
+import { createTopics, makeRouteState, publishReading, routeFlags } from './route_state.mjs';
 
 const CHANNELS = ['plain', 'keyed', 'versioned', 'tagged', 'removed', 'state:door', '@iot:1/temp', '@iot:2/temp'];
 const NAMESPACES = ['state', '@iot'].flatMap((name) =>
@@ -27,10 +29,16 @@ async function publishEachKind(peer, n) {
 
 story('a directory with each kind of message and MQTT state in a snapshot and in the log, and a change of voters', async () => {
   const extra = [...NAMESPACES, ...MQTT_FLAGS];
-  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=8MiB', '--set', 'store.max_message_size=64KiB', ...extra] })).start();
+  const kafka = await startKafka();
+  await createTopics(kafka);
+  const small = ['--set', 'store.max_memory=8MiB', '--set', 'store.max_message_size=64KiB'];
+  const cluster = await (await diskCluster({ extra: [...small, ...extra, ...routeFlags(kafka.bootstrap)] })).start();
   const [n1, n2] = cluster.peers;
   await publishEachKind(n1, 1);
   await publishEachKind(n2, 2);
+  await makeRouteState(cluster.peers, kafka);
+  await publishReading(n1, 'snapshot');
+  await makeBacklogs(n1, 'snapshot');
   await makeMqttState(n2, 'snapshot');
   await until('the log was replaced by snapshots', 60_000, async () => {
     await call(n1, 'publish', { channel: 'filler', data: 'x'.repeat(60_000), skip_history: true });
@@ -39,13 +47,16 @@ story('a directory with each kind of message and MQTT state in a snapshot and in
   await publishEachKind(n2, 3);
   execFileSync(dunlin, ['voters', 'set', 'n1', '--server', n1.url]);
   await publishEachKind(n1, 4);
+  await publishReading(n1, 'log');
+  await makeBacklogs(n1, 'log');
   await makeMqttState(n2, 'log');
   const histories = {};
   for (const channel of CHANNELS) histories[channel] = await call(n1, 'history', { channel, limit: 100 });
   await n2.pause(); // its clients stay connected, so their wills are in the files
   await n1.terminate();
   const check = await checkStore(n1.dir);
-  const expected = { extra, check, histories, mqtt: ['snapshot', 'log'] };
+  const places = ['snapshot', 'log'];
+  const expected = { extra, check, histories, mqtt: places, backlogs: places, routes: places };
   writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify(expected, null, 2)}\n`);
   const [, version] = execFileSync(dunlin, ['--version'], { encoding: 'utf8' }).split(/\s/);
   const sample = fileURLToPath(new URL(`${version}.tar.gz`, import.meta.url));

@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict';
 import { call } from '../e2e/lib/http.mjs';
 import { NAMESPACE, mqttClient } from '../e2e/lib/mqtt.mjs';
+import { hasGap } from '../e2e/lib/mqtt_backlogs.mjs';
 import { kept, textsOf } from '../e2e/lib/mqtt_sessions.mjs';
 import { textsUntilNow } from '../e2e/lib/mqtt_statements.mjs';
+import { until } from '../e2e/lib/wait.mjs';
 
 /** @typedef {import('../e2e/lib/peers.mjs').Peer} Peer */
 
@@ -92,4 +94,39 @@ export async function expectMqttState(peer, name) {
   await expectWill('connected');
   assert.deepEqual(await call(peer, 'sessions_remove', { client_id: `${name}-delayed` }), { removed: true });
   await expectWill('delayed');
+}
+
+const OWED = Array.from({ length: 1100 }, (_, i) => `${i}`); // A topic's history keeps 1,000 messages.
+
+/**
+ * Leaves a session and a share that are owed more messages than the history has. It needs format level 3.
+ * @param {Peer} peer
+ * @param {string} name
+ */
+export async function makeBacklogs(peer, name) {
+  const topic = `${name}/owed`;
+  for (const [id, filter] of [['sleeper', topic], ['shift', `$share/shift/${topic}`]]) {
+    const client = await session(peer, `${name}-${id}`);
+    assert.deepEqual(await client.subscribe(filter, { qos: 1 }), [1]);
+    await client.disconnect();
+  }
+  const publisher = await connect(peer);
+  for (const payload of OWED) await publisher.publish(topic, payload);
+  await publisher.disconnect();
+  await until('only the backlogs have the oldest messages', 60_000, async () => {
+    const { publications } = await call(peer, 'history', { channel: `${NAMESPACE}:${topic}`, limit: -1 });
+    return publications.length < OWED.length;
+  }, { every: 500 });
+}
+
+/**
+ * @param {Peer} peer
+ * @param {string} name
+ */
+export async function expectBacklogs(peer, name) {
+  for (const id of ['sleeper', 'shift']) {
+    const waiting = await (await session(peer, `${name}-${id}`)).messages(OWED.length, 60_000);
+    assert.deepEqual(textsOf(waiting), OWED, id);
+    assert.ok(!waiting.some(hasGap), id);
+  }
 }

@@ -1,5 +1,10 @@
 // The routes between MQTT and a real Kafka, whose side is read and written by the Java client.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { createTopics, expectRouteState, routeFlags } from '../../samples/route_state.mjs';
+import { diskCluster } from '../lib/disk.mjs';
 import { call } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { channelOf, mqttClient } from '../lib/mqtt.mjs';
@@ -21,6 +26,17 @@ async function publishAll(client, topic, count, payloadOf) {
   client.send(...packets);
   for (const { messageId } of packets) assert.equal((await client.take('puback', { messageId, ms: SOON })).reasonCode ?? 0, 0);
 }
+
+story('the routes of the sample of 0.5.0 go on at their saved positions', async () => {
+  await createTopics(kafka);
+  const cluster = await diskCluster({ peers: 1, extra: routeFlags(kafka.bootstrap) });
+  const [n1] = cluster.peers;
+  execFileSync('tar', ['-C', n1.dir, '-xzf', fileURLToPath(new URL('../../samples/0.5.0.tar.gz', import.meta.url))]);
+  const { extra, routes } = JSON.parse(readFileSync(`${n1.dir}/expected.json`, 'utf8'));
+  n1.extra.push(...extra);
+  await cluster.start();
+  await expectRouteState(n1, kafka, routes);
+});
 
 story('an export has every kind of message, with its key and headers', async () => {
   const [alarms, online] = [await kafka.createTopic('alarms'), await kafka.createTopic('online')];

@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { fileURLToPath } from 'node:url';
-import { expectMqttState } from '../../samples/mqtt_state.mjs';
+import { expectBacklogs, expectMqttState } from '../../samples/mqtt_state.mjs';
 import { DAMAGE, checkStore, diskCluster, filesOf, historyOf, powerCut, setFault } from '../lib/disk.mjs';
 import { short } from '../lib/env.mjs';
 import { call, eventStream, request } from '../lib/http.mjs';
@@ -162,4 +162,5 @@ for (const sample of fs.readdirSync(samples).filter((name) => name.endsWith('.ta
     for (const [channel, history] of Object.entries(expected.histories))
       assert.deepEqual(await call(n1, 'history', { channel, limit: 100 }), history);
     for (const name of expected.mqtt ?? []) await expectMqttState(n1, name);
+    for (const name of expected.backlogs ?? []) await expectBacklogs(n1, name);
   });
