@@ -1,5 +1,5 @@
 // This build still offers all that was recorded of earlier ones, in surfaces/. It may offer more.
-// A fact that is missing breaks somebody's program: restore it, and do not edit the record.
+// A fact that is missing breaks somebody's program: restore it, or list it in removed.txt. Do not edit the record.
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +10,8 @@ import { observe } from './observe.mjs';
 
 const source = fileURLToPath(new URL('../..', import.meta.url));
 const folder = join(source, 'tests/release/surfaces');
+const factsIn = (text) => text.split('\n').filter((line) => /^[a-z]/.test(line));
+const removed = factsIn(readFileSync(join(source, 'tests/release/removed.txt'), 'utf8'));
 
 story('the build has the surface of every recorded release', async () => {
   const facts = await observe({ source, bin: binDir });
@@ -22,10 +24,12 @@ story('the build has the surface of every recorded release', async () => {
     `the previous release is not recorded; run: node tests/release/record.mjs ${previous}`,
   );
   for (const [i, name] of names.entries()) {
-    const recorded = texts[i].split('\n').filter((line) => /^[a-z]/.test(line));
+    const recorded = factsIn(texts[i]);
     assert.ok(recorded.length > 100, `${name} has only ${recorded.length} facts`);
-    lost.push(...recorded.filter((fact) => !facts.has(fact)).map((fact) => `${name}: ${fact}`));
+    lost.push(...recorded.filter((fact) => !facts.has(fact) && !removed.includes(fact)).map((fact) => `${name}: ${fact}`));
     console.log(`${name}: ${recorded.length} facts`);
   }
   assert.ok(lost.length === 0, `this build has lost:\n${lost.join('\n')}`);
+  const stale = removed.filter((fact) => facts.has(fact) || !texts.some((text) => text.includes(`\n${fact}\n`)));
+  assert.deepEqual(stale, [], 'removed.txt lists what this build still has, or what no release had');
 });

@@ -7,7 +7,13 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 SCRIPT = runpy.run_path(str(Path(__file__).resolve().parents[2] / "scripts/test_previous"))
-ENTRY = '[[difference]]\ntests = ["e2e/a"]\nsays = "4 !== 1"\ncorrected = "It came four times."\nstory = "a/#"\n'
+ENTRY = """[[difference]]
+tests = ["e2e/a"]
+says = "4 !== 1"
+gain = "It comes once."
+upgrade = "None."
+story = "a/#"
+"""
 LISTED = "not ok 1 - a/\\#\n  ---\n  error: |-\n\n    4 !== 1\n  ...\n"
 
 
@@ -41,7 +47,7 @@ class Differences(unittest.TestCase):
         self.assertFalse(passes("run", "ok 1 - a/\\#\n"))
 
     def test_a_malformed_entry_is_refused(self) -> None:
-        for old, new in (("e2e/a", "e2e/gone"), ("4 !== 1", ""), ("corrected", "why"), ("]]", "]")):
+        for old, new in (("e2e/a", "e2e/gone"), ("4 !== 1", ""), ("gain", "why"), ("None.", ""), ("]]", "]")):
             with self.subTest(old), self.assertRaisesRegex(SystemExit, "previous_differences.toml"):
                 passes("run", "", entry=ENTRY.replace(old, new))
 

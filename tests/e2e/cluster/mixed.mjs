@@ -1,6 +1,6 @@
 // Peers of this release and of the one before it form one cluster, so an upgrade is a rolling
 // restart, and so is the way back. Where two releases do not understand each other, both say so.
-// Release 0.3.0 takes part too, because a cluster may still be at its format level.
+// Releases 0.3.0 and 0.4.0 take part too, because a cluster may still be at their format levels.
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { MQTT_FLAGS, expectMqttState, makeMqttState } from '../../samples/mqtt_state.mjs';
@@ -9,7 +9,7 @@ import { checkStore, expectAll, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { api, call, eventStream } from '../lib/http.mjs';
 import { Cluster, run, scratchDir, story } from '../lib/peers.mjs';
-import { RELEASE_0_3, release } from '../lib/previous.mjs';
+import { RELEASE_0_3, RELEASE_0_4, release } from '../lib/previous.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
@@ -19,12 +19,13 @@ import { Watcher } from '../lib/watcher.mjs';
 
 const versionOf = async (program) => (await run(program, ['--version']).exited).stdout.split(' ')[1];
 const described = async (programs, level) => ({ ...programs, level, version: await versionOf(programs.dunlind) });
-const previous = await described(release(), 2);
+const previous = await described(release(), 3);
+const levelTwo = await described(release(RELEASE_0_4), 2);
 const levelOne = await described(release(RELEASE_0_3), 1);
 const NEW = await versionOf(dunlind);
 
-function storyWithEach(name, check) {
-  for (const old of [previous, levelOne]) story(`${old.version}: ${name}`, () => check(old));
+function storyWithEach(name, check, releases = [previous, levelOne]) {
+  for (const old of releases) story(`${old.version}: ${name}`, () => check(old));
 }
 
 /** Waits until `status` of both releases' tools shows each peer with the version of its program. */
@@ -208,21 +209,21 @@ storyWithEach('cluster upgrade raises the format level under load once no old pe
   assert.match(stdout, new RegExp(`^e1 +NOT READY +edge +${old.version} `, 'm'));
   assert.match(stdout, new RegExp(`e1 runs the older release ${old.version}, which does not know the cluster's format level 3; install`));
   assert.match((await tool([n2], 'status')).stdout, /n1 runs an incompatible version; install the release of the other/);
-});
+}, [levelTwo, levelOne]);
 
-story('a cluster that the previous release left at format level 1 stays there, serves, and can go back', async () => {
+story('a cluster that release 0.4.0 left at format level 1 stays there, serves, and can go back', async () => {
   const cluster = await startOld(levelOne, 1);
   const { all, peers: [n1] } = cluster;
   await cluster.killAll();
-  for (const peer of all) peer.program = previous.dunlind;
+  for (const peer of all) peer.program = levelTwo.dunlind;
   await cluster.start(60_000);
   const load = await startLoad(all);
   for (const peer of all) await step(all, load, peer, dunlind);
-  await step(all, load, n1, previous.dunlind);
+  await step(all, load, n1, levelTwo.dunlind);
   await readItsFiles(n1);
   for (const peer of all) assert.equal((await peer.status()).cluster.format_level, 1);
 
-  // The previous release knows level 2, so its peer can still ask for that one.
+  // That release knows level 2, so its peer can still ask for that one.
   assert.match((await tool(all.slice(1), 'cluster', 'upgrade')).stderr, /n1 runs an older release/);
   // The first call raises the level to 2, and the others find that done.
   for (const flags of [[], [], ['--json']]) {
@@ -237,9 +238,9 @@ story('a cluster that the previous release left at format level 1 stays there, s
   await expectAll(load.publisher, all);
 });
 
-story("MQTT's state survives an upgrade, the way back, and the rise of the level", async () => {
-  const { peers } = await startOld(previous, 0, MQTT_FLAGS);
-  for (const [name, program] of Object.entries({ up: dunlind, back: previous.dunlind })) {
+storyWithEach("MQTT's state survives an upgrade, the way back, and the rise of the level", async (old) => {
+  const { peers } = await startOld(old, 0, MQTT_FLAGS);
+  for (const [name, program] of Object.entries({ up: dunlind, back: old.dunlind })) {
     await makeMqttState(peers[0], name);
     for (const peer of peers) {
       await replace(peer, program);
@@ -248,6 +249,7 @@ story("MQTT's state survives an upgrade, the way back, and the rise of the level
     }
     await expectMqttState(peers[1], name);
   }
+  if (old === previous) return; // It has this release's level.
   await makeMqttState(peers[0], 'raised');
   for (const peer of peers) {
     await replace(peer, dunlind);
@@ -258,6 +260,31 @@ story("MQTT's state survives an upgrade, the way back, and the rise of the level
   await replace(peers[1], dunlind);
   await whole(peers);
   await expectMqttState(peers[1], 'raised');
+}, [previous, levelTwo]);
+
+story('peers with the same file report nothing during an upgrade, although their defaults differ', async () => {
+  const namespaces = [
+    { name: '', history_size: 10, history_ttl: '1h' },
+    { name: 'price', last_value: true },
+    { name: '@mqtt', history_size: 5 },
+  ];
+  const settings = { client: { insecure: true }, mqtt: { namespace: '@mqtt', listen: 'none' }, namespaces };
+  const cluster = await new Cluster({ config: JSON.stringify(settings), edges: 1 }).plan();
+  const { all, peers: [n1, n2, n3], edges: [e1] } = cluster;
+  for (const peer of all) peer.program = previous.dunlind;
+  for (const peer of cluster.peers) useDirectory(peer, 'always');
+  await cluster.start(60_000);
+  await makeMqttState(n1, 'kept');
+  const codes = async (peer) => (await peer.status()).health.findings.map(({ code }) => code);
+  for (const upgraded of [n1, e1, n2]) {
+    await replace(upgraded, dunlind);
+    await whole(all);
+    await expectVersions(previous, all);
+    for (const peer of all) await until(`${peer.name} has no finding`, 30_000, async () => (await codes(peer)).length === 0);
+  }
+  n3.extra.push('--set', 'namespaces..force_recovery=false');
+  await replace(n3, dunlind);
+  await until('a real difference is reported', 30_000, async () => (await codes(n1)).includes('namespaces_differ'));
 });
 
 for (const olds of [1, 2])

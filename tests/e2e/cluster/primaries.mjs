@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { useDirectory } from '../lib/disk.mjs';
 import { dunlind } from '../lib/env.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
-import { release } from '../lib/previous.mjs';
+import { RELEASE_0_4, release } from '../lib/previous.mjs';
 import { reload } from '../lib/reload.mjs';
 import { CONFIG, startLoad, succeeds, tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
@@ -44,10 +44,10 @@ story('the setting is switched under load, and all groups follow one successor',
   await load.finish();
 });
 
-story('beside a voter of the previous release, the primaries stay spread until it is replaced', async () => {
+story('beside a voter of release 0.4.0, the primaries stay spread until it is replaced', async () => {
   const { peers } = await new Cluster({ config: CONFIG }).plan();
   const [n1, n2, n3] = peers;
-  n3.program = release().dunlind;
+  n3.program = release(RELEASE_0_4).dunlind;
   for (const peer of [n1, n2]) peer.extra = ['--set', 'cluster.primaries=together'];
   await n1.cluster.start(60_000);
   const load = await startLoad(peers);

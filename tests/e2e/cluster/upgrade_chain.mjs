@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { checkStore, expectAll, historyOf, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
-import { RELEASE_0_3, release } from '../lib/previous.mjs';
+import { RELEASE_0_3, RELEASE_0_4, release } from '../lib/previous.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
 import { CONFIG, planCluster, settled, startAll, startLoad, statusOf, succeeds } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
@@ -13,7 +13,8 @@ import { until } from '../lib/wait.mjs';
 const first = release('c58980b3697a17b65d32a551f86aa5fd4ef29399');
 const second = release('0c4b9250e078aeb404910cbbaca1c6b0ce896055');
 const third = release(RELEASE_0_3);
-const fourth = release('f81b57aa87f0c04782c971d566c08e84f375c3fc');
+const fourth = release(RELEASE_0_4);
+const fifth = release('04c19523a3c43dafb4c44fad858dea04dc4878ed');
 const STEPS = 'run release 0.3.0 on all peers, then dunlin cluster upgrade, then this release';
 // At 50 publishes a second, these outlast every timeout after which a peer might act by itself.
 const WATCHED_PUBLISHES = 750;
@@ -98,7 +99,7 @@ story('the chain of releases keeps epochs and history, and a skipped step harms 
   for (const peer of peers) await step(peers, load, peer, third.dunlind);
   await comeTooEarly(cluster, load);
   await succeedsWith(third, peers[0], 'cluster', 'upgrade');
-  for (const peer of peers) await step(peers, load, peer, fourth.dunlind);
+  for (const { dunlind: program } of [fourth, fifth]) for (const peer of peers) await step(peers, load, peer, program);
   // The cluster stays at format level 1, so that this release raises it. e2e/mixed upgrades a cluster at level 2.
   for (const peer of peers) await step(peers, load, peer, dunlind);
   await startAll(cluster.edges);

@@ -12,6 +12,8 @@ const SKIPPED = 77;
 
 /** Release 0.3.0 knows only format level 1, so a cluster that it founds has that level. */
 export const RELEASE_0_3 = '456406fb43cfb3ce9c3e112bf5c16a15f5c08f88';
+/** Release 0.4.0 knows format level 2. */
+export const RELEASE_0_4 = 'f81b57aa87f0c04782c971d566c08e84f375c3fc';
 
 function command(program, args, options = {}) {
   return execFileSync(program, args, { maxBuffer: 64 << 20, stdio: 'pipe', ...options });
