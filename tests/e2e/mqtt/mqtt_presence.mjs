@@ -85,6 +85,30 @@ story('after a kill, a device that is back under a new client id stays online', 
   assert.deepEqual((await late.messages(2)).map((m) => `${m.topic} ${m.text}`).sort(), ['status/back online', 'status/gone offline']);
 });
 
+story('after a stall of a voter or an edge, a device that is back under a new client id stays online', async () => {
+  const { peers: [n1, n2, n3], edges: [e1] } = await startMqtt({ edges: 1, config: CONFIG });
+  const watcher = await watch(n3);
+  const come = async (peer, name) => {
+    const client = await insistentClient(peer, { version: 4, will: willOf(name) });
+    await client.publish(`status/${name}`, 'online', { retain: true });
+    return client;
+  };
+  for (const peer of [e1, n1]) {
+    const [back, gone] = [`back-${peer.name}`, `gone-${peer.name}`];
+    const clients = [await come(peer, back), await come(peer, gone)];
+    peer.signal('SIGSTOP');
+    await sleep(1300); // A worker cannot tell a shorter stall from the pause between its ticks.
+    for (const client of clients) client.drop();
+    await come(n2, back);
+    peer.signal('SIGCONT');
+    await until('the true will', 30_000, () => watcher.statuses(gone).includes('offline'));
+    const sessions = new RegExp(`^dunlin_mqtt_sessions ${peer === e1 ? 2 : 3}$`, 'm');
+    await until('the old sessions have ended', 30_000, async () => sessions.test(await n3.metrics()));
+    await watcher.catchUp();
+    assert.deepEqual(watcher.statuses(back), ['online', 'online']);
+  }
+});
+
 story('with mqtt.will_grace, a rolling restart fires no false will, and every true one', async () => {
   const [count, graceS] = pick([100, 15], [400, 8], [10_000, 60]);
   const cluster = await startMqtt({ edges: 1, config: { ...CONFIG, mqtt: { will_grace: `${graceS}s`, events_topic: EVENTS } } });

@@ -4,12 +4,7 @@
 #include "transport/codec/utf8.h"
 #include "transport/protocol/mqtt/rules.h"
 
-enum {
-    CLOSE_WAIT_S = 2,
-    LOG_TEXT_MAX = 128,
-    /* When a peer closes many connections, a client may be back elsewhere before its LEAVE is committed. */
-    LEAVE_LATE_MS = 5000
-};
+enum { CLOSE_WAIT_S = 2, LOG_TEXT_MAX = 128 };
 
 bool mqtt_channel_of(const struct mqtt_conn *c, struct dun_slice topic, char text[DUN_CHANNEL_MAX],
                      struct dun_slice *out)
@@ -135,9 +130,10 @@ static void write_leave(const struct mqtt_conn *c, enum session_reason reason, s
 {
     const struct hub *h = c->session->hub;
     uint32_t grace_s = h->options->mqtt.will_grace_s;
-    uint64_t stall_ms = rules_stall_dates_end(mqtt_worker_check_stall(mqtt_worker_of(h)));
+    uint64_t stall_ms =
+        rules_stall_dates_end(mqtt_worker_stall_age(mqtt_worker_of(h), c->heard_ms));
     bool may_return = is_ended_by_peer(h, reason);
-    bool may_be_late = grace_s != 0 && (may_return || stall_ms != 0);
+    bool may_be_late = may_return || stall_ms != 0;
     const struct session_entry e = {.type = mqtt_worker_of(h)->has_windows ? SESSION_LEAVE
                                                                            : SESSION_DETACH,
                                     .conn = c->node.hash,
@@ -147,7 +143,7 @@ static void write_leave(const struct mqtt_conn *c, enum session_reason reason, s
                                     .sent_to = c->sent_to,
                                     .reason = reason,
                                     .delay_s = may_return ? grace_s : 0,
-                                    .ago_ms = may_be_late ? stall_ms + LEAVE_LATE_MS : 0};
+                                    .ago_ms = may_be_late ? stall_ms + MQTT_LEAVE_LATE_MS : 0};
     session_entry_write(out, &e);
 }
 

@@ -7,17 +7,23 @@ enum { BATCH_COMMANDS_MAX = 128, BATCH_BYTES = 64 << 10 };
 /* After a stall, a worker needs a moment to read all the sockets that were closed in it. */
 enum { STALL_MS = 1200, CATCH_UP_MS = 2000 };
 
-uint64_t mqtt_worker_check_stall(struct mqtt_worker *w)
+/* The will of a LEAVE that has waited so long may be late, whatever has ended its connection. */
+enum { LONG_WAIT_MS = 500 };
+
+void mqtt_worker_check_stall(struct mqtt_worker *w)
 {
     uint64_t now_ms = w->session->hub->now_ms;
-    bool catches_up = w->woke_ms != 0 && now_ms - w->woke_ms < CATCH_UP_MS;
     if (now_ms - w->awake_ms > STALL_MS) {
-        if (!catches_up) w->stalled_ms = w->awake_ms;
+        if (w->woke_ms == 0 || w->awake_ms - w->woke_ms >= CATCH_UP_MS) w->stalled_ms = w->awake_ms;
         w->woke_ms = now_ms;
-        catches_up = true;
     }
     w->awake_ms = now_ms;
-    return catches_up ? now_ms - w->stalled_ms : 0;
+}
+
+uint64_t mqtt_worker_stall_age(struct mqtt_worker *w, uint64_t heard_ms)
+{
+    mqtt_worker_check_stall(w);
+    return w->woke_ms != 0 && heard_ms < w->woke_ms + CATCH_UP_MS ? w->awake_ms - w->stalled_ms : 0;
 }
 
 dun_err mqtt_submit_commands(struct session *s, uint32_t tag, struct dun_slice commands)
@@ -30,17 +36,43 @@ dun_err mqtt_submit_commands(struct session *s, uint32_t tag, struct dun_slice c
 void mqtt_worker_queue_all(struct mqtt_worker *w, struct dun_buf *commands)
 {
     if (commands->len == 0) return;
+    mp_write_uint(&w->commands, w->session->hub->now_ms);
     mp_write_bytes(&w->commands, dun_buf_view(commands));
     dun_buf_deinit(commands);
     session_wake(w->session);
+}
+
+/* Appends @commands, which have waited for @waited_ms; see (2). */
+static void add_aged(struct dun_buf *batch, struct dun_slice commands, uint64_t waited_ms)
+{
+    struct mp_reader in = mp_reader(commands);
+    const uint8_t *copied = commands.data, *entry = commands.data;
+    for (struct session_entry e; waited_ms != 0 && session_entry_read(&in, &e); entry = in.p) {
+        if (e.type != SESSION_LEAVE || (e.ago_ms == 0 && waited_ms < LONG_WAIT_MS)) continue;
+        e.ago_ms = (e.ago_ms != 0 ? e.ago_ms : MQTT_LEAVE_LATE_MS) + waited_ms;
+        dun_buf_add(batch, copied, (size_t)(entry - copied));
+        session_entry_write(batch, &e);
+        copied = in.p;
+    }
+    dun_buf_add(batch, copied, (size_t)(commands.data + commands.len - copied));
+}
+
+static void age_batch(struct mqtt_batch *b, uint64_t now_ms)
+{
+    struct dun_buf aged = {0};
+    add_aged(&aged, dun_buf_view(&b->commands), now_ms - b->dated_ms);
+    dun_buf_deinit(&b->commands);
+    b->commands = aged;
 }
 
 static void fill_batch(struct mqtt_worker *w, struct dun_buf *batch)
 {
     struct mp_reader r = mp_reader(dun_buf_view(&w->commands));
     r.p += w->commands_at;
-    for (int n = 0; n < BATCH_COMMANDS_MAX && batch->len < BATCH_BYTES && !mp_at_end(&r); n++)
-        dun_buf_slice(batch, mp_read_bytes(&r, SIZE_MAX));
+    for (int n = 0; n < BATCH_COMMANDS_MAX && batch->len < BATCH_BYTES && !mp_at_end(&r); n++) {
+        uint64_t waited_ms = w->session->hub->now_ms - mp_read_uint(&r);
+        add_aged(batch, mp_read_bytes(&r, SIZE_MAX), waited_ms);
+    }
     w->commands_at = (size_t)(r.p - w->commands.data);
     if (2 * w->commands_at < w->commands.len) return;
     dun_buf_drop_front(&w->commands, w->commands_at);
@@ -54,7 +86,11 @@ void mqtt_worker_flush(struct mqtt_worker *w, bool retry)
         struct mqtt_batch *b = &w->batches[i];
         bool is_free = b->commands.len == 0;
         if (b->in_flight || (is_free ? w->commands.len == 0 : !retry)) continue;
-        if (is_free) fill_batch(w, &b->commands);
+        if (is_free)
+            fill_batch(w, &b->commands);
+        else
+            age_batch(b, w->session->hub->now_ms);
+        b->dated_ms = w->session->hub->now_ms;
         b->in_flight = mqtt_submit_commands(w->session, i, dun_buf_view(&b->commands)) == DUN_OK;
     }
 }

@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/worker.h: what the MQTT connections of one worker share.
  * It is the state of the hub's resident session, which ends connections in the store after they have closed.
- * (1) A command is repeated until it is committed, so each must be harmless to repeat and to reorder. */
+ * (1) A command is repeated until it is committed, so each must be harmless to repeat and to reorder.
+ * (2) The time that a LEAVE waits here is added to its `ago_ms`, because its client may be back elsewhere. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_WORKER_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_WORKER_H
 
@@ -10,7 +11,9 @@
 enum {
     MQTT_BATCHES_MAX = 8, /* of commands, in flight */
     /* Only hundreds of shares take more to save, and then need a further command. */
-    MQTT_COMMANDS_BYTES = 512 << 10
+    MQTT_COMMANDS_BYTES = 512 << 10,
+    /* The node tries to commit a request for so long, so a LEAVE may be that much older than it says. */
+    MQTT_LEAVE_LATE_MS = 5000
 };
 
 struct mqtt_worker {
@@ -25,10 +28,11 @@ struct mqtt_worker {
     struct dun_map unacknowledged; /* deliveries; see window.c */
     struct dun_list unsaved;       /* of struct mqtt_work; see position.h */
     uint32_t prompt_saves;         /* in this second */
-    struct dun_buf commands;       /* not submitted yet; each run of them is msgpack bytes */
+    struct dun_buf commands;       /* not submitted yet; each run is its time, and msgpack bytes */
     size_t commands_at;
     struct mqtt_batch {
         struct dun_buf commands; /* empty: the slot is free */
+        uint64_t dated_ms;       /* when each `ago_ms` in them was right */
         bool in_flight;
     } batches[MQTT_BATCHES_MAX];
     struct dun_rate log_rate;
@@ -62,9 +66,11 @@ void mqtt_worker_queue_all(struct mqtt_worker *w, struct dun_buf *commands);
 void mqtt_worker_flush(struct mqtt_worker *w, bool retry);
 /* Takes the result of the batch @tag. Returns its commands if they are done, and the caller frees them. */
 struct dun_buf mqtt_worker_replied(struct mqtt_worker *w, uint32_t tag, dun_err e);
-/* Returns how long ago a stall of the worker began, if that has only just ended, and else 0. Only a call each
- * second keeps a pause from counting as one. */
-uint64_t mqtt_worker_check_stall(struct mqtt_worker *w);
+/* Notices a stall of the worker. Only a call each second keeps a pause from counting as one. */
+void mqtt_worker_check_stall(struct mqtt_worker *w);
+/* Returns how long ago the last stall began, if a client that was last heard at @heard_ms may have left in
+ * it, and else 0. */
+uint64_t mqtt_worker_stall_age(struct mqtt_worker *w, uint64_t heard_ms);
 bool mqtt_worker_is_idle(const struct session *s);
 
 #endif
