@@ -37,6 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     while (rest.len != 0) {
         struct dun_slice line = dun_slice_take(&rest, '\n');
         if (mqtt_acl_read_line(acl, line, &user) == NULL) (void)mqtt_acl_doubt_line(line);
+        (void)mqtt_acl_line_denies_user(line);
+        (void)mqtt_acl_find_flaw(line);
         DUN_ASSERT(fuzz_within(user, dun_slice(data, size)));
         compare_with_store(line, &q);
     }

@@ -271,7 +271,7 @@ static dun_err set_items(const struct setting *s, struct config_list *l, char *c
 {
     const struct key *k = s->key;
     dun_err e = DUN_OK;
-    if (k->kind == USERS) return config_users_set_list(s->c, s->name, items, count, s->at);
+    if (k->kind == USERS) return config_users_set_list(s->c, s->name, items, lines, count, s->at);
     if (count < k->min || count > k->max) {
         config_fault(s->c, s->at, "%s: %u entries; write %llu to %llu", k->name, count,
                      (unsigned long long)k->min, (unsigned long long)k->max);

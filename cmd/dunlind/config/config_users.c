@@ -40,6 +40,12 @@ static bool has_name(const struct dun_map_node *node, const void *name)
     return dun_slice_is(*(const struct dun_slice *)name, ((const struct user_draft *)node)->name);
 }
 
+static struct user_draft *find_draft(const struct config *c, struct dun_slice name)
+{
+    return (struct user_draft *)dun_map_find(&c->mqtt.users.drafts, mqtt_users_hash(name), has_name,
+                                             &name);
+}
+
 /* Creates the draft if need be. Returns NULL after it has added a fault. */
 static struct user_draft *draft_of(struct config *c, struct dun_slice name,
                                    const struct config_source *at)
@@ -54,13 +60,12 @@ static struct user_draft *draft_of(struct config *c, struct dun_slice name,
         return NULL;
     }
     users->mentions++;
-    uint64_t hash = mqtt_users_hash(name);
-    struct user_draft *u = (struct user_draft *)dun_map_find(&users->drafts, hash, has_name, &name);
+    struct user_draft *u = find_draft(c, name);
     if (u != NULL) return u;
     u = dun_calloc(1, sizeof *u + name.len + 1);
     memcpy(u->name, name.data, name.len);
     u->named = *at;
-    dun_map_insert(&users->drafts, &u->node, hash);
+    dun_map_insert(&users->drafts, &u->node, mqtt_users_hash(name));
     *(users->last == NULL ? &users->first : &users->last->next) = u;
     users->last = u;
     return u;
@@ -220,8 +225,20 @@ dun_err config_users_set(struct config *c, const char *key, const char *value,
     return DUN_E_CONFIG;
 }
 
-dun_err config_users_set_list(struct config *c, const char *key, char *const *items, uint32_t count,
-                              const struct config_source *at)
+static void check_denials(struct config *c, const char *key, char *const *items,
+                          const uint32_t *lines, uint32_t count, struct config_source at)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const char *flaw = mqtt_acl_find_flaw(dun_slice_str(items[i]));
+        if (lines != NULL) at.line = lines[i];
+        if (flaw != NULL)
+            config_fault(c, &at, "%s: \"%.80s\" can match nothing, because it %s", key, items[i],
+                         flaw);
+    }
+}
+
+dun_err config_users_set_list(struct config *c, const char *key, char *const *items,
+                              const uint32_t *lines, uint32_t count, const struct config_source *at)
 {
     struct dun_slice name;
     enum field field = split_key(key, &name);
@@ -238,6 +255,7 @@ dun_err config_users_set_list(struct config *c, const char *key, char *const *it
         refuse_repeat(c, u, "has this list", at, &list->at);
         return DUN_E_CONFIG;
     }
+    if (field == DENY) check_denials(c, key, items, lines, count, *at);
     list->at = *at;
     list->entries.len = 0;
     for (uint32_t i = 0; i < count; i++)
@@ -253,38 +271,68 @@ static char *trim_blanks(char *text)
     return text;
 }
 
+static void read_hash(struct config *c, char *entry, const struct config_source *at)
+{
+    char *hash = trim_blanks(entry);
+    if (hash[0] == '\0' || hash[0] == '#') return;
+    const char *name = trim_blanks(strsep(&hash, ":"));
+    if (hash == NULL) {
+        config_fault(c, at, "this line has no colon; write NAME:HASH, as mosquitto_passwd does");
+        return;
+    }
+    struct user_draft *u = draft_of(c, dun_slice_str(name), at);
+    if (u != NULL) (void)set_password(c, u, PASSWORD_HASH, trim_blanks(hash), at);
+}
+
 void config_users_read_hashes(struct config *c, const char *path, char *text)
 {
+    static const char bom[] = "\xef\xbb\xbf";
     struct config_source at = {.from = dun_slice_str(path)};
     while (text != NULL && !config_is_full(c)) {
-        char *hash = trim_blanks(strsep(&text, "\n"));
+        char *line = strsep(&text, "\n");
         at.line++;
-        if (hash[0] == '\0' || hash[0] == '#') continue;
-        const char *name = trim_blanks(strsep(&hash, ":"));
-        if (hash == NULL) {
-            config_fault(c, &at,
-                         "this line has no colon; write NAME:HASH, as mosquitto_passwd does");
-            continue;
+        /* A byte order mark begins a joined file, even if the one before lacks its last line break. */
+        for (char *mark; !config_is_full(c) && (mark = strstr(line, bom)) != NULL;
+             line = mark + strlen(bom)) {
+            *mark = '\0';
+            read_hash(c, line, &at);
         }
-        struct user_draft *u = draft_of(c, dun_slice_str(name), &at);
-        if (u != NULL) (void)set_password(c, u, PASSWORD_HASH, trim_blanks(hash), &at);
+        read_hash(c, line, &at);
     }
+}
+
+/* Returns as mqtt_acl_find_flaw(). A name that has a password is meant as it stands. */
+static const char *find_name_flaw(const struct config *c, struct dun_slice name)
+{
+    const struct user_draft *u = find_draft(c, name);
+    return u != NULL && u->password_at.from.len != 0 ? NULL : mqtt_acl_find_flaw(name);
 }
 
 bool config_users_read_acl(struct config *c, const char *text)
 {
-    struct config_source at = {.from = dun_slice_str(c->mqtt.acl_file)};
+    struct config_source at = {.from = dun_slice_str(c->mqtt.acl_file)}, user_at = at;
+    const char *user_flaw = NULL;
     struct dun_slice rest = dun_slice_str(text), user = dun_slice("", 0);
     struct mqtt_acl *acl = c->mqtt.users.acl_file = mqtt_acl_create();
     uint32_t doubts_left = 5; /* A generated file has a whole fleet of them. */
     while (rest.len != 0 && !config_is_full(c)) {
         struct dun_slice line = dun_slice_take(&rest, '\n');
+        const uint8_t *last_user = user.data;
         const char *mistake = mqtt_acl_read_line(acl, line, &user);
         const char *doubt = mistake == NULL && doubts_left != 0 ? mqtt_acl_doubt_line(line) : NULL;
         at.line++;
         if (mistake != NULL) config_fault(c, &at, "mqtt.acl_file: %s", mistake);
         if (doubt != NULL) config_warn(c, &at, "mqtt.acl_file: %s", doubt);
         doubts_left -= doubt != NULL;
+        if (user.data != last_user) {
+            user_at = at;
+            user_flaw = find_name_flaw(c, user);
+        }
+        if (user_flaw == NULL || !mqtt_acl_line_denies_user(line)) continue;
+        config_fault(c, &user_at,
+                     "mqtt.acl_file: the denial in line %u applies to nobody, because this name %s",
+                     at.line, user_flaw);
+        user_flaw = NULL;
     }
     return !mqtt_acl_is_empty(acl);
 }
@@ -383,6 +431,16 @@ static void resolve_password(struct config *c, struct user_draft *u,
     dun_free(password);
 }
 
+static void check_denied_name(struct config *c, const struct user_draft *u)
+{
+    const char *flaw =
+        u->acl[DENY].entries.len == 0 ? NULL : find_name_flaw(c, dun_slice_str(u->name));
+    if (flaw != NULL)
+        config_fault(c, &u->named,
+                     CONFIG_USERS_KEY ".%s: its denials apply to nobody, because this name %s",
+                     u->name, flaw);
+}
+
 void config_users_build(struct config *c, const struct hub_namespace *ns,
                         config_password_reader read_password)
 {
@@ -400,6 +458,7 @@ void config_users_build(struct config *c, const struct hub_namespace *ns,
     users->acl_file = NULL;
     for (struct user_draft *u = users->first; u != NULL && !config_is_full(c); u = u->next) {
         resolve_password(c, u, read_password);
+        check_denied_name(c, u);
         for (enum field right = SUBSCRIBE; right <= DENY; right++)
             add_rules(c, ns, u, right, rules.listed);
         write_acl(ns, u, &acl);

@@ -21,7 +21,9 @@ bool config_users_is_list(const char *key);
 bool config_users_is_path(const char *key);
 dun_err config_users_set(struct config *c, const char *key, const char *value,
                          const struct config_source *at) DUN_MUST_USE;
-dun_err config_users_set_list(struct config *c, const char *key, char *const *items, uint32_t count,
+/* @lines has the line of each item, or is NULL. */
+dun_err config_users_set_list(struct config *c, const char *key, char *const *items,
+                              const uint32_t *lines, uint32_t count,
                               const struct config_source *at) DUN_MUST_USE;
 
 /* Reads the lines NAME:HASH of mosquitto_passwd. It changes @text, and borrows @path. */

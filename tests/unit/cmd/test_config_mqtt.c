@@ -142,6 +142,10 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
         {MQTT("acl_file: plain"), "plain:2: mqtt.acl_file: begin the line with"},
         {USERS("a: {password: x, acl: {deny: ['#/a']}}"), "acl.deny: \"#/a\": # may only"},
         {USERS("a: {password: x, acl: {deny: [\"a\\tb\"]}}"), "without tabs"},
+        {USERS("a: {password: x, acl: {deny: [a,\n 'b ']}}"),
+         "dunlin.yaml:3: mqtt.users.a.acl.deny: \"b \" can match nothing"},
+        {MQTT("acl_file: quoted"),
+         "quoted:2: mqtt.acl_file: the denial in line 4 applies to nobody"},
         {USERS("a: {password: ''}"), "is empty"},
         {USERS("a: {password: '{{ hunter2 }}'}"), "unrendered template"},
         {USERS("a: {password: x, hunter2}"), "has an unknown key"},
@@ -162,6 +166,7 @@ static void a_mistake_gets_one_error_without_the_password(void **state)
     };
     (void)state;
     write_file("plain", "# users\na:hunter2\n");
+    write_file("quoted", "user 'a'\nuser 'b'\npattern deny a\ntopic deny b\ntopic deny c\n");
     write_file("word", "hunter2\n");
     write_file("hashes", "a:" HASH "\n");
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
@@ -199,6 +204,17 @@ static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
             fail_msg("%s\n%s", t[i][0], all);
         config_deinit(&c);
     }
+}
+
+static void joined_password_files_lose_no_user(void **state)
+{
+#define BOM "\xef\xbb\xbf"
+    (void)state;
+    write_file("hashes", BOM "a:" HASH "\r\n" BOM "b:" HASH BOM "c:" HASH "\n# end" BOM "d:" HASH);
+    assert_string_equal(configure(&c, MQTT("password_file: hashes"), no_variables), "");
+    for (char name[] = "a"; name[0] <= 'd'; name[0]++)
+        assert_int_equal(verdict_of(c.mqtt.users.table, name, "hunter2"), MQTT_USER_GRANTED);
+    config_deinit(&c);
 }
 
 static void users_come_from_every_source_and_are_not_printed(void **state)
@@ -321,7 +337,8 @@ static int enter_folder(void **state)
 
 static int remove_folder(void **state)
 {
-    static const char *const files[] = {"dunlin.yaml", "plain", "word", "hashes", "users", "cut"};
+    static const char *const files[] = {"dunlin.yaml", "plain", "word",  "hashes",
+                                        "users",       "cut",   "quoted"};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(files); i++)
         (void)unlink(files[i]);
@@ -334,6 +351,7 @@ int main(void)
         cmocka_unit_test(only_mqtt_raises_the_defaults),
         cmocka_unit_test(a_mistake_gets_one_error_without_the_password),
         cmocka_unit_test(a_likely_mistake_gets_one_warning_without_the_hash),
+        cmocka_unit_test(joined_password_files_lose_no_user),
         cmocka_unit_test(users_come_from_every_source_and_are_not_printed),
         cmocka_unit_test(a_fleet_exceeds_the_limits_of_the_main_file),
         cmocka_unit_test(a_reload_applies_the_users_of_the_same_namespace),

@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#define BOM "\xef\xbb\xbf"
 #define SILENT MQTT_ACL_SILENT
 #define GRANTS MQTT_ACL_GRANTS
 #define DENIES MQTT_ACL_DENIES
@@ -51,6 +52,8 @@ static void rules_decide_as_in_mosquitto(void **state)
         {"topic read", "", "c", "read", GRANTS, GRANTS},
         {"# c\r\n\r\n user  u 1 \r\n  topic  read  a b \r", "u 1", "c", "a b", GRANTS, SILENT},
         {"user u\ntopic read a\nuser v\nuser u\ntopic write a", "u", "c", "a", GRANTS, GRANTS},
+        {BOM "user v\r\n" BOM BOM "user u\r\n" BOM "topic a", "u", "c", "a", GRANTS, GRANTS},
+        {"user v\n# the end" BOM "user u\ntopic deny a", "u", "c", "a", DENIES, DENIES},
         {"user u\ntopic a/#", "u", "c", "a", GRANTS, GRANTS},
         {"user u\ntopic a/#", "u", "c", "ab", SILENT, SILENT},
         {"user u\ntopic a/+", "u", "c", "a/", GRANTS, GRANTS},
@@ -96,6 +99,10 @@ static void a_bad_line_has_a_remedy(void **state)
                                        {"topic read a/#/b", "must be the last"},
                                        {"pattern read %c+", "fill a level"},
                                        {"topic read a # note", "line of its own"},
+                                       {"topic deny \"a/b\"", "can match nothing"},
+                                       {"pattern deny a/%u // note", "can match nothing"},
+                                       {"topic deny\u00a0s", "can match nothing"},
+                                       {"topic read a" BOM "user u", "byte order mark"},
                                        {"user ", "write user NAME"}};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
@@ -112,7 +119,7 @@ static void a_line_that_misses_its_aim_is_doubted(void **state)
     static const char *const doubted[][2] = {{"topic deny s/%u/key", "with pattern"},
                                              {"topic deny \r", "taken for the topic"},
                                              {"user a # staff", "a line of its own"},
-                                             {"topic deny\xc2\xa0s", "no-break"},
+                                             {"topic read\xc2\xa0s", "no-break"},
                                              {"pattern read a/{client}", "write %u and %c"}};
     static const char *const plain[] = {"",          "# topic %u",      "user a#b",
                                         "user deny", "topic deny read", "pattern %c/#"};
@@ -123,6 +130,48 @@ static void a_line_that_misses_its_aim_is_doubted(void **state)
     }
     for (size_t i = 0; i < DUN_COUNT(plain); i++)
         assert_null(mqtt_acl_doubt_line(dun_slice_str(plain[i])));
+}
+
+static void a_flaw_is_told_from_an_unusual_name(void **state)
+{
+    static const char *const flawed[][2] = {{"a ", "blank"},
+                                            {" a", "blank"},
+                                            {"a\u00a0", "invisible"},
+                                            {"a/\u200b/#", "invisible"},
+                                            {"a\u00adb", "invisible"},
+                                            {"\u00e9\u200d", "invisible"},
+                                            {"\u5ba4\u3000", "invisible"},
+                                            {"a\ufe0f", "invisible"},
+                                            {BOM "a", "invisible"},
+                                            {"'a/b'", "quotes"},
+                                            {"`a`", "quotes"},
+                                            {"\u201ca\u201d", "quotes"},
+                                            {"a/\"b c\"/#", "quotes"},
+                                            {"a/'%u'/#", "quotes"},
+                                            {"\"a", "quotes"},
+                                            {"a\"", "quotes"},
+                                            {"a #note", "comment"},
+                                            {"a ; note", "comment"},
+                                            {"a /* note */", "comment"}};
+    static const char *const meant[] = {"",
+                                        "living room/+",
+                                        "k\u00fcche/#",
+                                        "ann's/kids'",
+                                        "'s-Hertogenbosch/ann's desk",
+                                        "tv/55\"",
+                                        "the \"big\"",
+                                        "Sensor #7",
+                                        "a//b;c",
+                                        "\u5c45\u9593\u3000\u5357",
+                                        "\u0645\u06cc\u200c\u0631",
+                                        "\u2764\ufe0f\u200d\U0001f525/#"};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(flawed); i++) {
+        const char *flaw = mqtt_acl_find_flaw(dun_slice_str(flawed[i][0]));
+        if (flaw == NULL || strstr(flaw, flawed[i][1]) == NULL) fail_msg("%s", flawed[i][0]);
+    }
+    for (size_t i = 0; i < DUN_COUNT(meant); i++)
+        if (mqtt_acl_find_flaw(dun_slice_str(meant[i])) != NULL) fail_msg("%s", meant[i]);
 }
 
 static void a_rule_with_the_client_id_matters_only_where_it_overlaps(void **state)
@@ -198,6 +247,7 @@ int main(void)
         cmocka_unit_test(rules_decide_as_in_mosquitto),
         cmocka_unit_test(a_bad_line_has_a_remedy),
         cmocka_unit_test(a_line_that_misses_its_aim_is_doubted),
+        cmocka_unit_test(a_flaw_is_told_from_an_unusual_name),
         cmocka_unit_test(a_rule_with_the_client_id_matters_only_where_it_overlaps),
         cmocka_unit_test(a_fleet_has_its_own_rules_and_each_list_is_bounded),
         cmocka_unit_test(tables_differ_by_any_rule),
