@@ -111,8 +111,9 @@ static bool tls_take_certificate(struct stream *s, struct dun_buf *name)
 {
     if (!s->certified || !listener_of(s)->profile->is_strict) return false;
     tls_server_identify(ssl_of(s), name);
-    /* They are kept even without revocation lists, because a reload may bring the first. */
+    /* They follow the anchor. They are kept even without revocation lists, because a reload may bring the first. */
     struct dun_buf fingerprints = {0};
+    dun_buf_add(&fingerprints, &(uint64_t){tls_server_anchor(ssl_of(s))}, sizeof(uint64_t));
     tls_server_fingerprints(ssl_of(s), &fingerprints);
     dun_blob_set(&s->fingerprints, dun_buf_view(&fingerprints));
     dun_buf_deinit(&fingerprints);
@@ -122,8 +123,14 @@ static bool tls_take_certificate(struct stream *s, struct dun_buf *name)
 
 const char *stream_find_revoked(const struct stream *s)
 {
+    uint64_t anchor;
     if (s->fingerprints == NULL) return NULL;
-    return tls_server_find_revoked(listener_of(s), dun_blob_slice(s->fingerprints));
+    struct dun_slice kept = dun_blob_slice(s->fingerprints);
+    memcpy(&anchor, kept.data, sizeof anchor);
+    if (!tls_server_trusts(listener_of(s), anchor))
+        return "an authority that may have admitted the certificate is removed";
+    return tls_server_find_revoked(listener_of(s),
+                                   dun_slice(kept.data + sizeof anchor, kept.len - sizeof anchor));
 }
 
 /* ---- input ---- */

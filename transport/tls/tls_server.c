@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "transport/tls/tls_anchors.h"
 #include "transport/tls/tls_context.h"
 #include "transport/tls/tls_kernel.h"
 #include "transport/tls/tls_name.h"
@@ -29,8 +30,9 @@ struct pairs {
     struct contexts {
         /* A profile without authorities uses the contexts of the first one, and has NULL here. */
         SSL_CTX *at[TLS_PAIRS_MAX];
-        struct tls_chain *ca;                      /* may be NULL */
-        struct tls_crl *crl;                       /* may be NULL */
+        struct tls_chain *ca;        /* may be NULL */
+        struct tls_crl *crl;         /* may be NULL */
+        struct tls_anchors *anchors; /* NULL unless the profile is strict, and has `ca` */
         uint8_t authorities[SHA256_DIGEST_LENGTH]; /* a digest of `ca`; zeros: none */
     } of[TLS_PROFILES_MAX];
 };
@@ -139,9 +141,24 @@ static bool has_lists(const SSL *ssl)
     return p->of[listener_of(ssl)->index].crl != NULL;
 }
 
+uint64_t tls_server_anchor(const SSL *ssl)
+{
+    const struct pairs *p = SSL_get_app_data(ssl);
+    return tls_anchors_find(p->of[listener_of(ssl)->index].anchors, ssl);
+}
+
+bool tls_server_trusts(const struct tls_listener *l, uint64_t anchor)
+{
+    pthread_rwlock_rdlock(&l->server->lock);
+    bool trusts = tls_anchors_have(l->server->pairs->of[l->index].anchors, anchor);
+    pthread_rwlock_unlock(&l->server->lock);
+    return trusts;
+}
+
 bool tls_server_refuses_now(const SSL *ssl)
 {
     struct dun_buf fingerprints = {0};
+    if (!tls_server_trusts(listener_of(ssl), tls_server_anchor(ssl))) return true;
     tls_server_fingerprints(ssl, &fingerprints);
     return refuse_revoked(ssl, SSL_get0_peer_certificate(ssl), &fingerprints);
 }
@@ -282,6 +299,7 @@ static void pairs_unref(struct pairs *p)
             SSL_CTX_free(c->at[i]);
         tls_chain_destroy(c->ca);
         tls_crl_destroy(c->crl);
+        tls_anchors_destroy(c->anchors);
     }
     dun_free(p);
 }
@@ -597,6 +615,8 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
     for (uint32_t k = 0; k < t->listener_count; k++) {
         if (trusted[k].ca == NULL) continue;
         p->of[k].ca = tls_chain_of_authorities(trusted[k].ca);
+        if (t->listeners[k].profile->is_strict)
+            p->of[k].anchors = tls_anchors_of(SSL_CTX_get_cert_store(p->of[k].at[0]));
         if (trusted[k].crl == NULL ||
             use_crl(p, &t->listeners[k], trusted[k], why, why_size) == DUN_OK)
             continue;

@@ -78,6 +78,10 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
 uint64_t tls_server_loads(struct tls_server *t);
 /* As tls_crl_find(), with the lists of @l that were loaded last. */
 const char *tls_server_find_revoked(const struct tls_listener *l, struct dun_slice fingerprints);
+/* As tls_anchors_find(), for a certified client of a strict listener. */
+uint64_t tls_server_anchor(const SSL *ssl);
+/* As tls_anchors_have(), with the authorities of @l that were loaded last. */
+bool tls_server_trusts(const struct tls_listener *l, uint64_t anchor);
 
 /* Judges the chain of the pair with this @index, as it was loaded last. */
 struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, struct tls_moment at);
