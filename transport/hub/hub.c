@@ -72,6 +72,8 @@ void hub_set_options(struct hub *h, const struct hub_options *options)
             sub_reload(sub);
     }
     h->options = options;
+    session_begin_review(h);
+    (void)session_review_some(h);
 }
 
 void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms)

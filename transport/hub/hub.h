@@ -23,8 +23,8 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
 /* All sessions must be gone. */
 void hub_deinit(struct hub *h);
 /* Uses @options from now on; the earlier ones may be freed. The namespaces must begin with those
- * in use, in the same order. What a client asks for next is judged by the new options; what it has, it
- * keeps. Call it between two events only. */
+ * in use, in the same order. What a client asks for next is judged by the new options, and so is what it has:
+ * at once for the first sessions, and by session_review_some() for the rest. Call it between two events only. */
 void hub_set_options(struct hub *h, const struct hub_options *options);
 /* Asserts the invariants of this folder. Call it between two events only. */
 void hub_check(const struct hub *h);

@@ -73,6 +73,8 @@ struct protocol {
     void (*timer)(struct session *s); /* due_s has passed; it is to be armed again */
     void (*close)(struct session *s, enum hub_close why);
     void (*deinit)(struct session *s); /* frees s->state; NULL: there is none */
+    /* Ends what the session may not keep after a reload; see access_review(). NULL: it keeps all. */
+    void (*review)(struct session *s);
 
     /* ---- if it publishes ---- */
 

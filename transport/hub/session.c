@@ -7,7 +7,8 @@
  * (5) The buffers of the hub belong to the event that it works on. Between two events they are
  *     empty and keep at most HUB_BUFFER_KEEP bytes of room.
  * (6) hub->clients.ending is the number of settled sessions that are not open.
- * session_check() asserts all six. */
+ * (7) In each slot of the wheel, the sessions that are due for a review come last.
+ * session_check() asserts all seven. */
 #include "transport/hub/session.h"
 
 #include "base/alloc.h"
@@ -61,8 +62,11 @@ void session_check(const struct hub *h)
     for (size_t i = 0; i < DUN_COUNT(buffers); i++)
         DUN_ASSERT(buffers[i]->len == 0 && buffers[i]->cap <= HUB_BUFFER_KEEP);
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
+        bool is_due = false;
         DUN_LIST_EACH (s, &h->sessions.wheel[i], const struct session, in_wheel) {
             DUN_ASSERT(s->due_s % HUB_WHEEL_SLOTS == i);
+            DUN_ASSERT(session_is_reviewed(s) ? !is_due : h->sessions.is_reviewing);
+            is_due = !session_is_reviewed(s);
             DUN_ASSERT(!s->held || s->phase != SESSION_FINISHING);
             session_out_check(s);
             sessions++;
@@ -129,7 +133,11 @@ static void shed(struct hub *h)
 
 static void wheel_insert(struct session *s)
 {
-    dun_list_prepend(&s->hub->sessions.wheel[s->due_s % HUB_WHEEL_SLOTS], &s->in_wheel);
+    struct dun_list *slot = &s->hub->sessions.wheel[s->due_s % HUB_WHEEL_SLOTS];
+    if (session_is_reviewed(s))
+        dun_list_prepend(slot, &s->in_wheel);
+    else
+        dun_list_append(slot, &s->in_wheel);
 }
 
 void session_arm(struct session *s, uint64_t at_s)
@@ -204,12 +212,48 @@ void session_tick(struct hub *h)
     }
 }
 
+/* ---- after a reload ---- */
+
+void session_begin_review(struct hub *h)
+{
+    h->sessions.reloads++;
+    h->sessions.is_reviewing = true;
+}
+
+/* Returns NULL if no session of this slot is due for a review. */
+static struct session *next_unreviewed(const struct dun_list *slot)
+{
+    struct session *s = DUN_ITEM(dun_list_last(slot), struct session, in_wheel);
+    return s == NULL || session_is_reviewed(s) ? NULL : s;
+}
+
+bool session_review_some(struct hub *h)
+{
+    enum { WORK_MAX = 2048 /* sessions and their subscriptions */ };
+    uint32_t work = 0;
+    for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && h->sessions.is_reviewing; i++) {
+        for (struct session *s; work < WORK_MAX && (s = next_unreviewed(&h->sessions.wheel[i]));) {
+            work += 1U + s->sub_count;
+            s->reloads = h->sessions.reloads;
+            dun_list_remove(&s->in_wheel);
+            wheel_insert(s);
+            if (s->phase == SESSION_OPEN && s->proto->review != NULL) s->proto->review(s);
+        }
+    }
+    /* A session may have moved to a slot that was done, so only a pass without work is the last. */
+    h->sessions.is_reviewing = work != 0;
+    return h->sessions.is_reviewing;
+}
+
 /* ---- life ---- */
 
 void session_init(struct session *s, struct hub *h, const struct protocol *first)
 {
-    *s = (struct session){
-        .hub = h, .proto = first, .extra = &session_no_extra, .phase = SESSION_OPEN};
+    *s = (struct session){.hub = h,
+                          .proto = first,
+                          .extra = &session_no_extra,
+                          .phase = SESSION_OPEN,
+                          .reloads = h->sessions.reloads};
     h->sessions.count++;
     session_arm(s, session_now_s(h) + h->options->stale_s);
 }

@@ -63,6 +63,13 @@ void session_finish(struct session *s, uint32_t wait_s);
 /* Goes on with held input, after an answer that was waited for. */
 void session_resume(struct session *s);
 
+/* ---- after a reload ---- */
+
+/* Makes all sessions due for their protocol's review(), because rights may have been withdrawn. */
+void session_begin_review(struct hub *h);
+/* Reviews sessions for about a millisecond, between two events. Returns true if it is to be called again. */
+bool session_review_some(struct hub *h);
+
 /* ---- for hub.c ---- */
 
 void session_tick(struct hub *h); /* deadlines of all sessions */

@@ -64,11 +64,10 @@ struct worker {
     struct backends backends;
     struct tickets tickets; /* of the first worker */
     uint32_t drain_each;
-    uint64_t drain_ms;     /* when the stop began */
-    uint64_t served_ns;    /* when part (1) of a turn ended last */
-    uint64_t ticked_ms;    /* when the tick ran last; 0: never, or it put the deadlines off */
-    uint64_t tls_loads;    /* as take_reload() saw them last */
-    bool has_new_settings; /* since then */
+    uint64_t drain_ms;  /* when the stop began */
+    uint64_t served_ns; /* when part (1) of a turn ended last */
+    uint64_t ticked_ms; /* when the tick ran last; 0: never, or it put the deadlines off */
+    uint64_t tls_loads; /* as follow_tls() saw them last */
     bool draining, stopping, drained;
 };
 
@@ -168,6 +167,7 @@ static bool use_spare_time(struct worker *w)
     do {
         more = hub_pump_due(&w->hub);
         hub_pump(&w->hub);
+        if (session_review_some(&w->hub)) more = true;
         if (conns_read_next(&w->conns) || accept_next(&w->accept)) more = true;
         conns_write(&w->conns);
         any |= more;
@@ -236,6 +236,14 @@ static void on_move(uv_timer_t *t)
         uv_timer_start(t, on_move, DRAIN_STEP_MS, 0);
 }
 
+/* A reload may replace the files of TLS only after the new settings have arrived here. */
+static void follow_tls(struct worker *w)
+{
+    uint64_t loads = w->l->config.tls == NULL ? 0 : tls_server_loads(w->l->config.tls);
+    if (loads != w->tls_loads) session_begin_review(&w->hub);
+    w->tls_loads = loads;
+}
+
 static void on_tick(uv_timer_t *t)
 {
     struct worker *w = t->data;
@@ -246,6 +254,7 @@ static void on_tick(uv_timer_t *t)
     uv_timer_again(t);
     if (w->hub.clients.count >= CROWD_CLIENTS) atomic_store(&w->l->cpu.crowded, true);
     check_deadlines(w);
+    follow_tls(w);
     accept_tick(&w->accept);
     conns_tick(&w->conns);
     if (w->hub.mode.draining)
@@ -437,11 +446,8 @@ static void handle(struct worker *w, struct inbox_item *item)
     switch ((enum worker_item)item->type) {
     case WORKER_COMMITS: hub_deliver(&w->hub, b->msgs, b->count); return;
     case WORKER_REPLIES:
-    case WORKER_HEARD: worker_ops_receive(&w->ops, &w->hub, item); return;
-    case WORKER_SETTINGS:
-        w->has_new_settings = true;
-        worker_ops_receive(&w->ops, &w->hub, item);
-        return;
+    case WORKER_HEARD:
+    case WORKER_SETTINGS: worker_ops_receive(&w->ops, &w->hub, item); return;
     case WORKER_RESYNC: on_resync(w, item->ptr); return;
     case WORKER_MISSED: on_missed(w); return;
     case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
@@ -468,17 +474,6 @@ static void take_inbox(void *worker)
         if (!w->stopping) handle(w, &items[i]);
         mail_drop_for_worker(&items[i]);
     }
-}
-
-/* A reload may replace the files of TLS only after the new settings have arrived here. */
-static bool take_reload(void *ctx)
-{
-    struct worker *w = DUN_CONTAINER(ctx, struct worker, ops);
-    uint64_t loads = w->l->config.tls == NULL ? 0 : tls_server_loads(w->l->config.tls);
-    bool changed = w->has_new_settings || loads != w->tls_loads;
-    w->has_new_settings = false;
-    w->tls_loads = loads;
-    return changed;
 }
 
 /* ---- life ---- */
@@ -522,7 +517,6 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     ops.read_ahead = conns_read_ahead;
     ops.take_certificate = conns_take_certificate;
     ops.find_revoked = conns_find_revoked;
-    ops.take_reload = take_reload;
     ops.limit_unsent = conns_limit_unsent;
     ops.allow_silence = conns_allow_silence;
     hub_init(&w->hub, &lc->session, l->store, &ops, (uint8_t)index, loop_random());

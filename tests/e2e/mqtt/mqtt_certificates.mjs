@@ -222,7 +222,7 @@ story('new authorities apply without a restart, and void the tickets of the old 
   await assertNoHandshake(logIn(peer, before));
   const stale = await logIn(peer, { session: open.ticket });
   assert.deepEqual([stale.resumed, stale.code], [false, NOT_AUTHORIZED]);
-  await assertUser(open, 'before');
+  assert.equal((await open.closed(WAIT_MS)).at(-1).reasonCode, NOT_AUTHORIZED);
 
   writeFileSync(file, 'no certificate\n');
   peer.signal('SIGHUP');

@@ -1,4 +1,4 @@
-// Rights that can say no: mqtt.acl_file, denials, narrowed filters, disabled users and required certificates.
+// Rights that can say no: mqtt.acl_file, denials, wide filters, reloads, disabled users and required certificates.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
@@ -13,6 +13,7 @@ import { until } from '../lib/wait.mjs';
 
 const SECRET = 'a secret of at least thirty-two bytes';
 const NOT_AUTHORIZED = 0x87;
+const NO_SUBSCRIPTION = 0x11;
 const WITH_WILL = 0x04;
 const WAIT_MS = 10_000;
 const ADMIN = { password: 'p', acl: { subscribe: ['#'], publish: ['#'] } };
@@ -146,15 +147,34 @@ story('a reload that makes the members of a share unequal closes them before any
   assert.deepEqual((await member.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
 });
 
-story('without the keys, a denial hides its topics and a wide filter is refused', async () => {
+story('without the file, a denial hides its topics, and a filter that is wholly denied is refused', async () => {
   const ann = { password: 'p', acl: { subscribe: ['a/#'], publish: ['a/#'], deny: ['a/safe/#', 'a/{client}/key'] } };
   const [peer] = (await startMqtt({ peers: 1, config: { mqtt: { users: { admin: ADMIN, ann } } } })).peers;
   const [office, client] = await Promise.all([as(peer, 'admin'), as(peer, 'ann', { clientId: 'x/y' })]);
   await publishAll(office, ['a/safe', 'a/x/y/key', 'a/door'], { retain: true });
-  assert.deepEqual(await client.subscribe(['#', 'a/safe/+', '$share/g/a/#', 'a/#']), [NOT_AUTHORIZED, NOT_AUTHORIZED, NOT_AUTHORIZED, 0]);
+  assert.deepEqual(await client.subscribe(['+/safe/#', 'a/safe/+', '$share/g/a/#', 'a/#']), [NOT_AUTHORIZED, NOT_AUTHORIZED, NOT_AUTHORIZED, 0]);
   assert.equal(await client.publish('a/safe/1', 'x'), NOT_AUTHORIZED);
   await publishAll(office, ['a/safe/2']);
   assert.deepEqual(await textsUntilNow(client, client, 'a/end'), ['a/door']);
+});
+
+story('without the file, a filter is granted if it matches a topic that any list grants', async () => {
+  const ann = { password: 'p', acl: { subscribe: ['a/+/x', 'b/{client}/#', 'c', '$SYS/load/now/1'] } };
+  const config = { token: { hmac_secret: SECRET }, mqtt: { users: { admin: ADMIN, ann } } };
+  const [peer] = (await startMqtt({ peers: 1, config, tree: { subscribe_patterns: ['own/{user}'] } })).peers;
+  const [office, listed, byToken] = await Promise.all([as(peer, 'admin'), as(peer, 'ann', { clientId: 'id' }), mqttClient(peer, tokenOf('bob', 't/1'))]);
+  for (const [client, granted, refused] of [
+    [listed, ['#', 'a/1/+', 'a/#', '+/id', 'b/+/y/#', 'c/#', '+', 'own/+', '$SYS/#', '$share/g/a/#'], ['a/+', 'a/+/y', 'a/+/x/+', 'b/other/#', 'c/+', '+/load/now/1', 'own/bob/#', 't/+']],
+    [byToken, ['#', 't/+', '+/bob'], ['t/+/+', '+/ann', 'a/#']],
+  ]) {
+    for (const filter of [...granted, ...refused]) {
+      assert.deepEqual(await client.subscribe(filter), [granted.includes(filter) ? 0 : NOT_AUTHORIZED], filter);
+      if (filter !== '#') await client.unsubscribe(filter);
+    }
+  }
+  await publishAll(office, ['a/1/x', 'a/1/y', 'b/id', 'b/other', 'own/ann', 'own/bob', 't/1', 't/2']);
+  assert.deepEqual(await textsUntilNow(listed, office, 'c'), ['a/1/x', 'b/id', 'own/ann']);
+  assert.deepEqual(await textsUntilNow(byToken, office, 'own/bob'), ['own/bob', 't/1']);
 });
 
 story('a refusal blames an ACL only if the client has one, and otherwise says what to set', async () => {
@@ -174,9 +194,9 @@ story('a refusal blames an ACL only if the client has one, and otherwise says wh
   ]) await peer.logged(line, WAIT_MS);
 });
 
-story("with narrow_filters, a reload of a listed user's acl applies to its connection", async () => {
+story("a reload of a listed user's acl applies to its connection", async () => {
   const usersWith = (filter) => JSON.stringify({ admin: ADMIN, ann: { password: 'p', acl: { subscribe: [filter, 'end'], publish: [filter] } } });
-  const narrow = await startWithFile('users_file', usersWith('a/{client}'), { peers: 1, mqtt: { narrow_filters: true } });
+  const narrow = await startWithFile('users_file', usersWith('a/{client}'), { peers: 1 });
   const [peer] = narrow.cluster.peers;
   const [office, ann] = await Promise.all([as(peer, 'admin'), as(peer, 'ann', { clientId: 'c' })]);
   await ann.subscribe('#');
@@ -187,6 +207,34 @@ story("with narrow_filters, a reload of a listed user's acl applies to its conne
   assert.equal(await ann.publish('a/c', 'x'), NOT_AUTHORIZED);
   await publishAll(office, ['a/c', 'b']);
   assert.deepEqual(await textsUntilNow(ann, office, 'end'), ['own', 'b']);
+});
+
+story('a reload closes only the client whose will it forbids, and drops that will', async () => {
+  const usersWith = (...publish) => JSON.stringify({ admin: ADMIN, ann: { password: 'p', acl: { publish } } });
+  const site = await startWithFile('users_file', usersWith('wills/#'), { peers: 1 });
+  const [peer] = site.cluster.peers;
+  const office = await as(peer, 'admin');
+  await office.subscribe('wills/#');
+  const [lost, kept] = await Promise.all(['lost', 'kept'].map((name) => as(peer, 'ann', { will: { topic: `wills/${name}`, payload: name } })));
+  site.write(usersWith('wills/kept'));
+  assert.deepEqual((await lost.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
+  await kept.disconnect({ reasonCode: WITH_WILL });
+  assert.deepEqual(await textsUntilNow(office, office, 'wills/end'), ['kept']);
+});
+
+story('a session keeps its other filters if it cannot stay in a share', async () => {
+  const usersWith = (deny) => JSON.stringify({ admin: ADMIN, ann: { password: 'p', acl: { subscribe: ['#'], deny } } });
+  const site = await startWithFile('users_file', usersWith([]), { peers: 1 });
+  const [peer] = site.cluster.peers;
+  const [office, ann] = await Promise.all([as(peer, 'admin'), as(peer, 'ann', { clientId: 'c', ...PERSISTENT })]);
+  assert.deepEqual(await ann.subscribe(['$share/g/jobs/#', 'news'], { qos: 1 }), [1, 1]);
+  site.write(usersWith(['jobs/{client}']));
+  await ann.closed(WAIT_MS);
+  await publishAll(office, ['jobs/1', 'news']);
+  const back = await as(peer, 'ann', { clientId: 'c', ...PERSISTENT });
+  assert.ok(back.connack.sessionPresent);
+  assert.deepEqual(await textsUntilNow(back, office, 'news'), ['news']);
+  assert.deepEqual(await back.unsubscribe(['$share/g/jobs/#', 'news']), [NO_SUBSCRIPTION, 0]);
 });
 
 /** A certificate for @name that is its own authority. */
@@ -202,7 +250,7 @@ async function startWithCertificates(mqtt, config) {
   const started = await startWithFile('client_ca', `${lamp.cert}${stolen.cert}`, { peers: 1, tls: server, mqtt, config });
   const [peer] = started.cluster.peers;
   const byTls = (pem, fields) => codeOf(peer, fields, { over: 'tls', socketOptions: pem });
-  return { peer, byTls, lamp, stolen };
+  return { peer, byTls, lamp, stolen, write: started.write };
 }
 
 story('a disabled user is refused with a password, a token, a certificate and the word of the backend', async () => {
@@ -223,4 +271,20 @@ story('with require_certificate, no transport admits a client without one', asyn
     for (const login of [{ username: 'admin', password: 'p' }, tokenOf('lamp')]) assert.equal(await codeOf(peer, login, { over }), NOT_AUTHORIZED);
   }
   assert.equal(await byTls(lamp), 0);
+});
+
+story('a reload that removes an authority, or a user without a password, closes only their connections', async () => {
+  const file = join(newDir(), 'users.json');
+  writeFileSync(file, JSON.stringify({ lamp: {} }), { mode: 0o600 });
+  const { peer, lamp, stolen, write } = await startWithCertificates({ users_file: file });
+  const [kept, untrusted] = await Promise.all([lamp, stolen].map((socketOptions) => mqttSocket(peer, { over: 'tls', socketOptions })));
+  for (const client of [kept, untrusted]) assert.equal((await client.connect()).code, 0);
+  const byToken = await mqttClient(peer, tokenOf('lamp'));
+  write(`${lamp.cert}`);
+  assert.deepEqual((await untrusted.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
+  await kept.ping();
+  writeFileSync(file, JSON.stringify({ other: {} }));
+  peer.signal('SIGHUP');
+  assert.deepEqual((await kept.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
+  await byToken.ping();
 });

@@ -334,7 +334,7 @@ conforms('mqtt.session_expiry_max limits the expiry of CONNECT and of DISCONNECT
   for (const id of [t, 'leaves', 'stays']) assert.equal(await isPresent(connect, peer, kept(id)), id === 'stays', id);
 });
 
-conforms('a session begins anew once its user has lost a right', '', '', async ({ connect }) => {
+conforms('a session goes on without the topics whose right its user has lost', '', '', async ({ connect }) => {
   const acl = { subscribe: ['open/#', 'secret/#'], publish: ['#'] };
   const login = { username: 'anna', password: 'password-of-anna' };
   const cluster = await startMqtt({ peers: 1, config: { mqtt: { users: { anna: { password: login.password, acl } } } } });
@@ -350,10 +350,10 @@ conforms('a session begins anew once its user has lost a right', '', '', async (
   for (const topic of ['secret/a', 'open/a']) await publisher.publish(topic, topic);
   for (const id of Object.keys(sessions)) {
     const client = await connect(peer, { ...kept(id), ...login });
-    assert.equal(client.connack.sessionPresent, id === 'harmless', id);
+    assert.equal(client.connack.sessionPresent, true, id);
     assert.deepEqual(await client.subscribe('open/a', { qos: 1 }), [1]);
     const texts = await textsUntilNow(client, publisher, 'open/a');
-    assert.deepEqual(texts, id === 'harmless' ? ['open/a'] : [], id);
+    assert.deepEqual(texts.filter((text) => text.endsWith('/a')), id === 'shared' ? [] : ['open/a'], id);
   }
 });
 

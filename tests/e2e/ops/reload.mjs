@@ -1,5 +1,5 @@
-// SIGHUP: a running peer takes new keys, secrets, origins and rights, and keeps its clients. A file
-// with faults changes nothing.
+// SIGHUP: a running peer takes new keys, secrets, origins and rights, and ends only what they do
+// not grant. A file with faults changes nothing.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, writeFileSync } from 'node:fs';
@@ -7,11 +7,12 @@ import { join } from 'node:path';
 import { checkComplete } from '../lib/check.mjs';
 import { disconnectAll } from '../lib/client.mjs';
 import { back, subscribeAll } from '../lib/fleet.mjs';
-import { api } from '../lib/http.mjs';
+import { api, call } from '../lib/http.mjs';
 import { scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected, inSeconds, jwt, Raw } from '../lib/raw.mjs';
 import { reload } from '../lib/reload.mjs';
+import { Connection, TRANSPORTS } from '../lib/transports.mjs';
 import { until } from '../lib/wait.mjs';
 
 const secrets = (n) => ({ key: `api key number ${n}, long`, secret: `token secret number ${n}, long` });
@@ -75,6 +76,104 @@ story('keys, secrets and rights change; faults change nothing', async () => {
   });
   assert.ok(!peer.log.slice(from).some((line) => / changed=log\.level$/.test(line)));
   assert.equal(anna.socket.readyState, 1, 'the client is still connected');
+});
+
+const { key: KEY, secret: SECRET } = secrets(1);
+const headers = { 'X-API-Key': KEY };
+const configOf = (namespaces, more) => JSON.stringify({ workers: 1, api: { key: KEY }, token: { hmac_secret: SECRET }, namespaces, ...more });
+
+/** Returns a connection that reads @channel. A poll needs a position, or it would end at once. */
+async function readerOf(peer, transport, channel, token) {
+  const reader = new Connection(peer, transport);
+  if (transport.kind === 'stream') {
+    const { epoch, offset = 0 } = await call(peer, 'history', { channel: channel.replace('#', '1') }, { headers });
+    assert.equal(await reader.listen(channel, token, transport.route === 'poll' ? { epoch, offset } : undefined), 200);
+    return reader;
+  }
+  const { connect } = await reader.connect({ token, subs: { [channel]: {} } });
+  assert.ok(connect.subs?.[channel] ?? (await reader.ask({ subscribe: { channel } })).subscribe);
+  return reader;
+}
+
+story('a withdrawn option or list ends what it had granted on every transport, and nothing else', async () => {
+  const kept = { history_size: 10, history_ttl: '600s', force_recovery: true };
+  const namespacesOf = (isOpen) => [
+    { name: 'room', ...kept, allow_subscribe_for_client: isOpen },
+    { name: 'other', ...kept, allow_subscribe_for_client: true },
+    { name: '@tree', subscribe_patterns: [isOpen ? '#' : 'public/#'] },
+    { name: '@flat', allow_wildcards: isOpen },
+  ];
+  const [peer] = (await startCluster({ peers: 1, config: configOf(namespacesOf(true)) })).peers;
+  const rows = [
+    ['room:1', {}, 'ends'],
+    ['@tree:a/#', {}, 'ends'],
+    ['@tree:a/#', { channels: ['@tree:a/#'] }, 'ends'],
+    ['@flat:a/#', { acl: { subscribe: ['@flat:#'] } }, 'ends'],
+    ['other:1', {}, 'stays'],
+    ['@tree:public/#', {}, 'stays'],
+    ['room:1', { channels: ['room:1'] }, 'stays'],
+    ['room:1', { acl: { subscribe: ['room:1'] } }, 'stays'],
+  ];
+  const readers = [];
+  for (const [channel, claims, fate] of rows) {
+    for (const transport of TRANSPORTS) {
+      const name = JSON.stringify([transport, channel, claims]);
+      readers.push({ name, fate, reader: await readerOf(peer, transport, channel, jwt(SECRET, { sub: 'anna', ...claims })) });
+    }
+  }
+  const [byToken, byApi] = await Promise.all(['bob', 'carl'].map((sub) => connected(peer, { token: jwt(SECRET, { sub }) })));
+  assert.ok((await byToken.ask({ subscribe: { channel: 'room:1', token: jwt(SECRET, { sub: 'bob', channel: 'room:1' }) } })).subscribe);
+  await call(peer, 'subscribe', { user: 'carl', channel: 'room:1' }, { headers });
+
+  await reload(peer, configOf(namespacesOf(false)), / reloaded /);
+  const endOf = ({ endCode, messages }) => endCode ?? messages.map((message) => (message.push ?? message).unsubscribe?.code).find(Boolean);
+  for (const { name, reader } of readers.filter(({ fate }) => fate === 'ends')) {
+    assert.equal(await until(`${name} ends`, 10_000, () => endOf(reader)), reader.transport.kind === 'stream' ? 3507 : 2000, name);
+  }
+  for (const channel of ['room:1', '@tree:a/1', '@flat:a/1', 'other:1', '@tree:public/1']) await call(peer, 'publish', { channel, data: 'news' }, { headers });
+  for (const { name, reader } of readers.filter(({ fate }) => fate === 'stays')) {
+    await until(`${name} goes on`, 10_000, () => reader.text.includes('"news"'));
+    assert.equal(endOf(reader), undefined, name);
+  }
+  for (const raw of [byToken, byApi]) await until('a granted subscription goes on', 10_000, () => raw.pubs('room:1').length === 1);
+  for (const { name, fate, reader } of readers) {
+    assert.equal(reader.text.includes('"news"'), fate === 'stays', name);
+    reader.close();
+  }
+});
+
+story('joins end with the right to presence, and a tail with the scope of its key', async () => {
+  const keyOf = (name) => `the key that is named ${name}`;
+  const configWith = (isOpen) => configOf(
+    [{ name: 'room', presence: true, join_leave: true, allow_subscribe_for_client: true, allow_presence_for_subscriber: isOpen }],
+    { api: { key: KEY, keys: { support: keyOf('support') }, scopes: { support: isOpen ? 'history' : 'publish' } } },
+  );
+  const [peer] = (await startCluster({ peers: 1, config: configWith(true) })).peers;
+  async function enter(sub) {
+    const raw = await connected(peer, { token: jwt(SECRET, { sub }) });
+    assert.ok((await raw.ask({ subscribe: { channel: 'room:1', join_leave: true } })).subscribe);
+    return raw;
+  }
+  async function tailWith(key) {
+    const init = { method: 'POST', headers: { 'X-API-Key': key }, body: '{"channel":"room:1"}' };
+    const lines = (await fetch(`${peer.admin}/dashboard/api/tail`, init)).body.pipeThrough(new TextDecoderStream()).getReader();
+    assert.deepEqual(JSON.parse((await lines.read()).value), { live: true });
+    return lines;
+  }
+  const anna = await enter('anna');
+  await enter('bob');
+  const joined = () => anna.pushes.flatMap(({ join: push }) => push?.info.user ?? []);
+  await until('anna hears of bob', 10_000, () => joined().includes('bob'));
+  const [lost, kept] = [await tailWith(keyOf('support')), await tailWith(KEY)];
+
+  await reload(peer, configWith(false), / reloaded /);
+  assert.deepEqual(JSON.parse((await lost.read()).value), { end: 'denied' });
+  await enter('carl');
+  await call(peer, 'publish', { channel: 'room:1', data: 1 }, { headers });
+  await until('her subscription goes on', 10_000, () => anna.pubs('room:1').length === 1);
+  assert.ok(!joined().includes('carl'));
+  assert.equal(JSON.parse((await kept.read()).value).text, '1');
+  await kept.cancel();
 });
 
 story('the cluster key is rotated under load, and nothing is lost', async () => {

@@ -473,7 +473,7 @@ story('the subscribers of a pattern are in no presence, and cause no events', as
   assert.deepEqual(watcher.pushes.map(({ pub }) => pub?.data), ['last']);
 });
 
-story('a reload changes the lists for the next request, and ends no subscription', async () => {
+story('a reload changes the lists, and ends the subscriptions that they do not grant', async () => {
   const [before, after] = [await client('dora'), await client('dora')];
   const outcomes = async (raw) => {
     const commands = ['old', 'new'].flatMap((level) => [{ subscribe: { channel: `@listed:${level}/dora/#` } }, { publish: { channel: `@listed:${level}/dora/1`, data: 1 } }]);
@@ -483,5 +483,6 @@ story('a reload changes the lists for the next request, and ends no subscription
   await reload(peer, configWith({ subscribe_patterns: ['new/{user}/#'], publish_patterns: ['+/{user}/+'] }), /reloaded/);
   await until('the worker has the lists', 10_000, async () => (await after.ask({ publish: { channel: '@listed:any/dora/1', data: 1 } })).publish);
   assert.deepEqual(await outcomes(after), [103, 'yes', 'yes', 'yes']);
-  await until('the old subscription goes on', 10_000, () => before.pubs('@listed:old/dora/#').length === 1);
+  await until('the old subscription ends', 10_000, () => before.pushes.length > 0);
+  assert.deepEqual(before.pushes.map(({ channel, unsubscribe }) => [channel, unsubscribe?.code]), [['@listed:old/dora/#', 2000]]);
 });

@@ -195,6 +195,8 @@ static struct sub_options subscription_options(const struct hub *h, const struct
     /* Without a token or a backend's reply of its own, a subscription relies on the login. */
     bool by_login = q->basis != ACCESS_BY_TOKEN && terms->issued_s == 0 && q->session != NULL;
     o.issued_s = by_login ? q->session->issued_s : access_issued_s(h, terms);
+    o.by_options = (q->basis == ACCESS_BY_NAMESPACE || hub_is_pattern(ns, q->channel)) &&
+                   !acl_grants_in(ns, q->acl, RIGHTS_SUBSCRIBE, q->channel);
     bool reads = namespace_allows(h, q, ns, RIGHTS_HISTORY, true);
     bool asks = q->wishes.recoverable || q->stream;
     o.recoverable = history && (overridden(terms, "force_recovery", ns->force_recovery) ||
@@ -207,9 +209,10 @@ static struct sub_options subscription_options(const struct hub *h, const struct
                    (q->wishes.positioned && (ns->allow_positioning || reads));
     o.data = terms->data;
     if (hub_is_pattern(ns, q->channel)) return o; /* its subscribers are in no channel's presence */
-    o.joins = overridden(terms, "force_push_join_leave", ns->force_push_join_leave) ||
-              (ns->join_leave && q->wishes.join_leave &&
-               namespace_allows(h, q, ns, RIGHTS_PRESENCE, true));
+    bool is_forced = overridden(terms, "force_push_join_leave", ns->force_push_join_leave);
+    o.joins_by_options = !is_forced && ns->join_leave && q->wishes.join_leave &&
+                         namespace_allows(h, q, ns, RIGHTS_PRESENCE, true);
+    o.joins = is_forced || o.joins_by_options;
     o.listed = overridden(terms, "presence", true);
     o.announced = overridden(terms, "join_leave", ns->join_leave || ns->force_push_join_leave);
     o.chan_info = terms->info;
@@ -257,4 +260,29 @@ dun_err access_decide_granted(const struct hub *h, struct access_request q, stru
     q.terms = &claims;
     dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, scratch, &claims);
     return e == DUN_OK ? access_decide(h, &q, out) : e;
+}
+
+/* ---- after a reload ---- */
+
+static bool is_still_granted(const struct sub *sub, const struct access_request *q)
+{
+    const struct hub_namespace *ns = sub->channel->ns;
+    if (!ns->allow_wildcards && hub_is_pattern(ns, q->channel)) return false;
+    return !sub->by_options || namespace_allows(sub->owner->hub, q, ns, RIGHTS_SUBSCRIBE, false) ||
+           is_listed(q, ns);
+}
+
+void access_review(struct session *s, struct dun_slice user, struct dun_slice acl)
+{
+    struct access_request q = {.right = RIGHTS_SUBSCRIBE, .user = user, .acl = acl};
+    for (struct sub *sub = sub_first(s), *next; s->phase == SESSION_OPEN && sub != NULL;
+         sub = next) {
+        next = sub_next(sub);
+        q.channel = sub_channel(sub);
+        if (!is_still_granted(sub, &q))
+            s->proto->unsubscribe(s, sub);
+        else if (sub->joins_by_options &&
+                 !namespace_allows(s->hub, &q, sub->channel->ns, RIGHTS_PRESENCE, true))
+            sub_stop_joins(sub);
+    }
 }

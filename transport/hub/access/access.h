@@ -81,6 +81,10 @@ dun_err access_decide_granted(const struct hub *h, struct access_request q, stru
 /* Only whether the namespace's options or a list allow @q. It has no effect, not even on the log. */
 bool access_allows(const struct hub *h, const struct access_request *q, bool subscribed);
 
+/* For a protocol's review(). Calls its unsubscribe() for each subscription that the namespace does not grant any
+ * more, and stops the joins and leaves that lack their right. @user and @acl are as in struct access_request. */
+void access_review(struct session *s, struct dun_slice user, struct dun_slice acl);
+
 /* Only the checks of the name, for a reader that needs no rights. @ns is the channel's namespace.
  * Errors: DUN_E_NAME and DUN_E_CONFIG, as above. */
 dun_err access_check_name(const struct hub *h, const struct access_request *q,

@@ -232,3 +232,22 @@ bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right r
     dun_buf_deinit(&pattern);
     return grants;
 }
+
+bool acl_find_entry(const struct hub_namespace *ns, struct dun_slice acl, struct dun_slice user,
+                    struct dun_slice device, bool (*visit)(void *ctx, struct dun_slice entry),
+                    void *ctx)
+{
+    struct dun_buf name = {0};
+    struct json_iter it;
+    bool found = false, has_list = open_list(acl, RIGHTS_SUBSCRIBE, &it);
+    for (struct dun_slice entry; has_list && !found && next_entry(&it, &name, &entry);)
+        found = visit(ctx, entry);
+    for (uint32_t i = 0; i < ns->subscribe_patterns.count && !found; i++) {
+        name.len = 0;
+        dun_buf_printf(&name, "%s:", ns->store.name);
+        found = expand(dun_slice_str(ns->subscribe_patterns.at[i]), user, device, &name) &&
+                visit(ctx, dun_buf_view(&name));
+    }
+    dun_buf_deinit(&name);
+    return found;
+}

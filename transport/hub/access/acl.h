@@ -36,6 +36,11 @@ bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right r
                              struct dun_slice channel);
 /* Returns false if @name would stand for more than one level, or for a level that wildcards leave out. */
 bool acl_fills_one_level(struct dun_slice name);
+/* Calls @visit with each entry that lets @user subscribe: those of the claim @acl, and those of the list of the
+ * tree @ns, as full names. Returns true as soon as a call does. */
+bool acl_find_entry(const struct hub_namespace *ns, struct dun_slice acl, struct dun_slice user,
+                    struct dun_slice device, bool (*visit)(void *ctx, struct dun_slice entry),
+                    void *ctx);
 /* Appends @acl with both placeholders filled in. It leaves out the entries in which one cannot be. */
 void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice device,
                 struct dun_buf *out);

@@ -44,7 +44,7 @@ struct sub_owed {
     bool value : 1;     /* after a gap, it gets the newest message, which is the channel's state */
 };
 
-enum { SUB_ISSUED_BITS = 30 }; /* These cover 34 years, and fit into the padding of struct sub. */
+enum { SUB_ISSUED_BITS = 28 }; /* These cover 8 years, and fit into the padding of struct sub. */
 
 struct sub {
     struct sub *next, *previous; /* in its session, which has room for only one pointer */
@@ -68,8 +68,9 @@ struct sub {
     bool paused : 1;    /* may_send() has refused a message; see sub_wake() */
     bool polls : 1;     /* as in struct sub_resume */
     bool deletions : 1; /* as in struct sub_options */
-    bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
-    uint32_t issued_s : SUB_ISSUED_BITS; /* the low bits of sub_issued_s() */
+    bool joins : 1;     /* it gets joins and leaves of others; see sub_first_with_joins() */
+    bool by_options : 1, joins_by_options : 1; /* as in struct sub_options */
+    uint32_t issued_s : SUB_ISSUED_BITS;       /* the low bits of sub_issued_s() */
 };
 
 /* The client of a plain subscription knows no positions. Its cursor counts all the same, to notice a loss. */
@@ -146,7 +147,8 @@ bool sub_any_behind(const struct session *s); /* may be true in vain for a proto
  * subscription may be gone afterwards. */
 uint32_t sub_catch_up(struct sub *sub, uint32_t max);
 
-void sub_reload(struct sub *sub); /* its namespace has new options */
+void sub_reload(struct sub *sub);     /* its namespace has new options */
+void sub_stop_joins(struct sub *sub); /* it gets no further joins and leaves */
 /* Frees the pager, unless @next has one. */
 void sub_set_state(struct sub *sub, enum cursor_state next);
 void sub_check(const struct sub *sub); /* asserts that its other fields agree with its state */

@@ -138,6 +138,13 @@ void sub_reload(struct sub *sub)
     sub->owed.value = sub->owed.conflated || c->ns->last_value;
 }
 
+void sub_stop_joins(struct sub *sub)
+{
+    sub->joins = sub->joins_by_options = false;
+    dun_list_remove(&sub->in_channel);
+    dun_list_prepend(&sub->channel->subs, &sub->in_channel);
+}
+
 static void settle_owed(struct sub *sub, bool history)
 {
     const struct hub_channel *c = sub->channel;
@@ -164,6 +171,7 @@ void sub_set_delivery(struct sub *sub, struct dun_slice filter, const struct hub
 
 void sub_renew(struct sub *sub, const struct sub_options *o)
 {
+    sub->by_options = o->by_options;
     if (sub->extra == &no_extra && o->expires_s == 0 && o->chan_info.len == 0) return;
     sub_extra(sub)->expires_s = o->expires_s;
     dun_blob_set(&sub_extra(sub)->chan_info, o->chan_info);
@@ -247,6 +255,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     sub->listed = o->listed;
     sub->announced = o->announced;
     sub->joins = o->joins;
+    sub->joins_by_options = o->joins_by_options;
     sub->deletions = o->deletions;
     sub_set_issued_s(sub, o->issued_s);
     sub->extra = &no_extra;

@@ -44,6 +44,8 @@ struct sub_start {
 struct sub_options {
     bool recoverable, positioned;
     bool listed, announced, joins;
+    /* Only its namespace's options or lists grant it, or its joins, so a reload can take that away. */
+    bool by_options, joins_by_options;
     bool deletions;    /* it gets them even without announce_deletions */
     uint32_t issued_s; /* see access_issued_s() */
     uint64_t expires_s;
@@ -107,7 +109,7 @@ void sub_destroy(struct sub *sub);
 /* Before sub_start(). @filter is copied, and may be empty; @encoding may be NULL. */
 void sub_set_delivery(struct sub *sub, struct dun_slice filter,
                       const struct hub_encoding *encoding);
-/* Takes the expiry and the chan_info of a new grant. */
+/* Takes the basis, the expiry and the chan_info of a new grant. */
 void sub_renew(struct sub *sub, const struct sub_options *o);
 void sub_drop_data(struct sub *sub); /* the client has got it */
 /* Who the subscriber is in its channel. Its protocol has identify(). @out may borrow from @id. */

@@ -113,6 +113,8 @@ struct hub_sessions {
     uint64_t unread_bytes;  /* unsent output of blocked sessions */
     uint32_t blocked_count; /* of them */
     uint32_t count;
+    uint8_t reloads;          /* their number so far, which wraps; see session_begin_review() */
+    bool is_reviewing;        /* some session may not have met the last one */
     struct session *resident; /* see session_create_resident() */
 };
 

@@ -110,11 +110,9 @@ struct hub_ops {
     /* Appends the name in the verified certificate of an MQTT client, or nothing if it has no name.
      * Returns false if there is no such certificate, or if it was taken before. May be NULL. */
     bool (*take_certificate)(struct session *s, struct dun_buf *name);
-    /* Returns a static text if the certificate that was taken from @s is revoked now, and otherwise NULL. */
+    /* Returns a static text if the certificate that was taken from @s is revoked now, or its authority removed.
+     * Otherwise it returns NULL. May be NULL. */
     const char *(*find_revoked)(struct session *s);
-    /* Whether the options or the revocation lists were replaced since the last call, so it can serve only
-     * one caller. May be NULL, and is if find_revoked is. */
-    bool (*take_reload)(void *ctx);
     /* From now on, the socket of @s takes no output while it has @bytes unsent. 0 lifts that
      * limit. May be NULL. */
     void (*limit_unsent)(struct session *s, uint32_t bytes);

@@ -104,6 +104,7 @@ struct session {
     uint8_t inputs; /* reads so far that completed a request or a frame, at most 255 */
     uint8_t phase;
     uint8_t refused_tokens;
+    uint8_t reloads;        /* hub_sessions.reloads at its beginning, or at its last review */
     uint8_t stuck;          /* heartbeats in a row at which the same write blocked it */
     uint8_t transit_s;      /* see session_allow_transit() */
     uint8_t metrics;        /* enum metrics_access: may it read the metrics at the client port? */
@@ -153,6 +154,11 @@ static inline bool session_must_yield(const struct session *s)
 static inline bool session_used_whole_turn(const struct session *s)
 {
     return s->hub->sessions.input_work >= WORK_TURN;
+}
+/* Returns false while what @s was granted may date from before the last reload. */
+static inline bool session_is_reviewed(const struct session *s)
+{
+    return s->reloads == s->hub->sessions.reloads;
 }
 static inline uint64_t session_now_s(const struct hub *h)
 {

@@ -143,18 +143,21 @@ static void hand_over(struct session *s, const struct http_request *req)
 static void begin_tail(struct session *s, const struct http_request *req)
 {
     struct access_request q = {.right = RIGHTS_SUBSCRIBE};
-    bool may_list = (proto_api_scopes(s, req) & api_method_scope(dun_slice_str("channels"))) != 0;
+    struct dun_slice key = dun_slice("", 0);
     const struct hub_namespace *ns = read_channel(s, req, &q.channel);
     if (ns == NULL) return;
+    (void)http_find(&req->headers, "X-API-Key", &key);
+    uint32_t scopes = api_method_scope(dun_slice_str("history"));
+    if (hub_is_pattern(ns, q.channel)) scopes |= api_method_scope(dun_slice_str("channels"));
     dun_err e = access_check_name(s->hub, &q, ns);
     if (e != DUN_OK)
         send_error(s, e == DUN_E_NAME ? CMD_ERR_BAD_REQUEST : CMD_ERR_NOT_AVAILABLE,
                    explain_pattern_refusal(s->hub, q.channel, q.right, e));
-    else if (hub_is_pattern(ns, q.channel) && !may_list)
+    else if ((proto_api_key_scopes(s->hub->options, key) & scopes) != scopes)
         send_error(s, CMD_ERR_PERMISSION_DENIED,
                    "a pattern needs a key with the scopes history and channels");
     else
-        tail_begin(s, q.channel, ns);
+        tail_begin(s, q.channel, ns, key, scopes);
 }
 
 static void route_at_worker(struct session *s, const struct http_request *req)

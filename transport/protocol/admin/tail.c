@@ -6,6 +6,7 @@
 #include "transport/codec/payload.h"
 #include "transport/hub/cursor/sub.h"
 #include "transport/hub/log/log.h"
+#include "transport/protocol/api/api.h"
 #include "transport/protocol/http.h"
 
 enum {
@@ -16,7 +17,9 @@ enum {
 
 struct tail {
     uint64_t second;
-    uint32_t count; /* messages in that second */
+    struct dun_blob *key;
+    uint32_t scopes; /* that the key needs */
+    uint32_t count;  /* messages in that second */
     bool too_fast;
 };
 
@@ -102,9 +105,18 @@ static void on_lost(struct session *s, struct sub *sub, const struct sub_gap *ga
     end_tail(s, "gap");
 }
 
+static void on_review(struct session *s)
+{
+    const struct tail *t = s->state;
+    if ((proto_api_key_scopes(s->hub->options, dun_blob_text(t->key)) & t->scopes) != t->scopes)
+        end_tail(s, "denied");
+}
+
 static void free_tail(struct session *s)
 {
-    dun_free(s->state);
+    struct tail *t = s->state;
+    dun_blob_unref(t->key);
+    dun_free(t);
 }
 
 static const struct hub_encoding encoding = {.message = write_message, .precede = count_message};
@@ -112,10 +124,12 @@ static const struct protocol protocol_tail = {.input = on_input,
                                               .timer = on_timer,
                                               .close = on_close,
                                               .deinit = free_tail,
+                                              .review = on_review,
                                               .started = on_started,
                                               .lost = on_lost};
 
-void tail_begin(struct session *s, struct dun_slice channel, const struct hub_namespace *ns)
+void tail_begin(struct session *s, struct dun_slice channel, const struct hub_namespace *ns,
+                struct dun_slice key, uint32_t scopes)
 {
     if (!s->hub->mode.serving || s->hub->mode.stopping) {
         proto_http_text(s, 503, "this peer is not ready; try another\n", "Retry-After: 1\r\n");
@@ -123,7 +137,10 @@ void tail_begin(struct session *s, struct dun_slice channel, const struct hub_na
     }
     struct sub_options options = {.positioned = hub_log_has_history(s->hub, ns, channel)};
     proto_http_stream(s, "application/x-ndjson");
-    session_become(s, &protocol_tail, dun_calloc(1, sizeof(struct tail)));
+    struct tail *t = dun_calloc(1, sizeof *t);
+    dun_blob_set(&t->key, key);
+    t->scopes = scopes;
+    session_become(s, &protocol_tail, t);
     s->encoding = &encoding;
     session_arm(s, session_now_s(s->hub) + LIFETIME_S);
     struct sub *sub = sub_create(s, channel, ns, &options);

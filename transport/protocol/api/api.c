@@ -161,15 +161,19 @@ static uint32_t scopes_of_key(const struct hub_options *o, struct dun_slice key,
     return 0;
 }
 
-uint32_t proto_api_scopes(struct session *s, const struct http_request *req)
+uint32_t proto_api_key_scopes(const struct hub_options *o, struct dun_slice key)
 {
-    const struct hub_options *o = s->hub->options;
-    struct dun_slice key;
     if (!proto_api_has_keys(o)) return o->insecure ? UINT32_MAX : 0;
-    if (!key_of(s, req, &key) || key.len == 0) return 0;
+    if (key.len == 0) return 0;
     uint32_t scopes = scopes_of_key(o, key, false);
     /* HTTP drops the blanks around a header's value, so no header can carry a key that has some. */
     return scopes != 0 || key.len < TRIMMED_KEY_MIN ? scopes : scopes_of_key(o, key, true);
+}
+
+uint32_t proto_api_scopes(struct session *s, const struct http_request *req)
+{
+    struct dun_slice key;
+    return proto_api_key_scopes(s->hub->options, key_of(s, req, &key) ? key : dun_slice("", 0));
 }
 
 void proto_api_request(struct session *s, const struct http_request *req, struct dun_slice method)

@@ -12,6 +12,7 @@ bool proto_api_has_keys(const struct hub_options *o);
 bool proto_api_is_open(const struct hub_options *o);
 /* The methods that the request may call, see api_method_scope(); 0: its key is wrong. */
 uint32_t proto_api_scopes(struct session *s, const struct http_request *req);
+uint32_t proto_api_key_scopes(const struct hub_options *o, struct dun_slice key); /* likewise */
 /* Answers with its OpenAPI description. */
 void proto_api_describe(struct session *s);
 

@@ -51,6 +51,12 @@ static void unsubscribe(struct session *s, struct sub *sub)
     if (s->extra->backlog.len > 0) session_wake(s); /* see follows_subscribe() */
 }
 
+static void review(struct session *s)
+{
+    const struct centrifuge_conn *conn = centrifuge_conn(s);
+    access_review(s, dun_blob_text(conn->who.user), dun_blob_text(conn->extra->acl));
+}
+
 static bool refresh(struct session *s, struct dun_slice terms)
 {
     struct centrifuge_conn *conn = centrifuge_conn(s);
@@ -334,6 +340,7 @@ static const struct protocol protocol_centrifuge = {.client = true,
                                                     .timer = timer,
                                                     .close = close_session,
                                                     .deinit = deinit,
+                                                    .review = review,
                                                     .replied = centrifuge_cmd_replied,
                                                     .started = centrifuge_cmd_started,
                                                     .lost = lost,

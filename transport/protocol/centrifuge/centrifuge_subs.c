@@ -42,9 +42,10 @@ bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t filter, size_t i
 _Static_assert(SUB_FILTERS_MAX == 64 << 10 && SUB_INFOS_MAX == 512 << 10, "as the text above says");
 
 /* The namespace of @channel is known. Errors: as access_decide(); @terms are malformed;
- * DUN_E_FULL also by sub_state_fits(); DUN_E_OVERLOADED this edge has no room for it. */
+ * DUN_E_FULL also by sub_state_fits(); DUN_E_OVERLOADED this edge has no room for it.
+ * @is_wish: only the client has named the channel; see grant_wishes(). */
 static dun_err create_one(struct session *s, struct dun_slice channel, struct dun_slice terms,
-                          struct sub **out)
+                          bool is_wish, struct sub **out)
 {
     struct access_request q = centrifuge_conn_request(s, RIGHTS_SUBSCRIBE, channel);
     struct access_grant granted;
@@ -54,6 +55,7 @@ static dun_err create_one(struct session *s, struct dun_slice channel, struct du
     q.wishes.recoverable = hub_ns(s->hub, channel)->allow_recovery;
     dun_err e = access_decide_granted(s->hub, q, terms, &scratch, &granted);
     if (e == DUN_OK && !sub_state_fits(s, 0, granted.sub.chan_info.len, NULL)) e = DUN_E_FULL;
+    if (e == DUN_OK && is_wish) granted.sub.by_options = true;
     if (e == DUN_OK) *out = centrifuge_subs_create(s, channel, &granted);
     if (e == DUN_OK && *out == NULL) e = DUN_E_OVERLOADED;
     if (e == DUN_OK) sub_add_tag(*out, CENTRIFUGE_BY_SERVER);
@@ -73,7 +75,7 @@ bool centrifuge_subs_add(struct session *s, struct dun_slice channel, struct dun
     struct sub *sub = NULL;
     struct dun_buf scratch = {0};
     struct sub_resume r = {.by_server = true};
-    if (create_one(s, channel, terms, &sub) != DUN_OK) return false;
+    if (create_one(s, channel, terms, false, &sub) != DUN_OK) return false;
     sub_add_tag(sub, CENTRIFUGE_BY_API);
     if (api_recover_since(terms, &scratch, &r.epoch, &r.seq) == DUN_OK) {
         sub_add_tag(sub, CENTRIFUGE_RECOVERING);
@@ -84,14 +86,15 @@ bool centrifuge_subs_add(struct session *s, struct dun_slice channel, struct dun
     return sub_find(s, channel) != NULL; /* else this peer cannot read it now */
 }
 
-static enum cmd_error create(struct session *s, const struct login_channels *g)
+/* The channels after the first @named ones are the client's wishes. */
+static enum cmd_error create(struct session *s, const struct login_channels *g, uint32_t named)
 {
     if (g->count > hub_channel_limit(s->hub->options)) return CMD_ERR_LIMIT_EXCEEDED;
     for (uint32_t i = 0; i < g->count; i++)
         if (hub_ns(s->hub, g->at[i].channel) == NULL) return CMD_ERR_UNKNOWN_CHANNEL;
     for (uint32_t i = 0; i < g->count; i++) {
         struct sub *sub = NULL;
-        dun_err e = create_one(s, g->at[i].channel, g->at[i].terms, &sub);
+        dun_err e = create_one(s, g->at[i].channel, g->at[i].terms, i >= named, &sub);
         if (e == DUN_OK) continue;
         while (sub_first(s) != NULL)
             sub_destroy(sub_first(s));
@@ -163,8 +166,9 @@ enum cmd_error centrifuge_subs_start(struct session *s, uint32_t id, struct dun_
     struct wishes w;
     w.count = positions.len == 0 ? 0 : codec->read_subs(positions, &scratch, w.at, DUN_COUNT(w.at));
     dun_err listed = login_list_channels(s->hub, claims, &g);
+    uint32_t named = g.count;
     if (listed == DUN_OK && codec->one_way) listed = grant_wishes(s, &w, &g);
-    enum cmd_error e = listed == DUN_OK ? create(s, &g) : convert_error(listed);
+    enum cmd_error e = listed == DUN_OK ? create(s, &g, named) : convert_error(listed);
     centrifuge_extra(conn)->granted = sum_of(s->hub, &g);
     if (e == 0 && g.count > 0) {
         centrifuge_extra(conn)->joining = dun_calloc(1, sizeof *conn->extra->joining);

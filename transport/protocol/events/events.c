@@ -445,6 +445,13 @@ static void unsubscribe(struct session *s, struct sub *sub)
     end(s, CMD_CLOSE_PERMISSION_DENIED);
 }
 
+/* The claim `acl` of a stream never changes, so what it has granted needs no review. */
+static void review(struct session *s)
+{
+    const struct events *e = s->state;
+    access_review(s, dun_blob_text(e->who.user), none);
+}
+
 static void deinit(struct session *s)
 {
     struct events *e = s->state;
@@ -460,6 +467,7 @@ static const struct protocol protocol_events = {.client = true,
                                                 .timer = timer,
                                                 .close = close_session,
                                                 .deinit = deinit,
+                                                .review = review,
                                                 .started = started,
                                                 .lost = lost,
                                                 .identify = identify,

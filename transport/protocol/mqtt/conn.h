@@ -75,7 +75,8 @@ struct mqtt_conn {
     struct session *session;
     struct dun_map_node node; /* in the worker's `conns`; its hash is the connection's id */
     struct dun_blob *client, *acl;
-    struct mqtt_work *work; /* may be NULL */
+    struct dun_blob *will_channel; /* NULL: it has no will */
+    struct mqtt_work *work;        /* may be NULL */
     struct dun_list subs;
     uint64_t sent_to;   /* the highest offset that it was sent with QoS 1 */
     uint64_t number;    /* the next running number */
@@ -95,12 +96,11 @@ struct mqtt_conn {
     bool over_ws : 1, wants_problems : 1;
     bool is_bridge : 1; /* see struct mqtt_connect */
     bool is_listed : 1; /* it has the `acl` of a listed user, and none of a token or the backend */
-    bool was_narrowed : 1; /* it has subscribed while mqtt_permit_narrows() */
-    bool is_assigned : 1;  /* the server has chosen its client id */
-    bool waits : 1;        /* its next packet cannot run yet */
-    bool is_held : 1;      /* the hub has put off a request, which no other may overtake */
+    bool has_entry : 1; /* its user was listed at its login or last review; see lockout.h */
+    bool is_assigned : 1; /* the server has chosen its client id */
+    bool waits : 1;       /* its next packet cannot run yet */
+    bool is_held : 1;     /* the hub has put off a request, which no other may overtake */
     bool keeps_will : 1;
-    bool has_will : 1;
     bool asked_expiry : 1, is_expiry_cut : 1; /* it has asked for one; for more than it may have */
     bool has_new_expiry : 1;                  /* from its DISCONNECT */
     bool was_stalled : 1;                     /* its last acknowledgement ended a stall */

@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/connect.c: see the header. */
 #include "transport/protocol/mqtt/connect.h"
 
+#include "transport/protocol/mqtt/lockout.h"
 #include "transport/protocol/mqtt/login.h"
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/permit.h"
@@ -51,6 +52,7 @@ static bool log_in(struct mqtt_conn *c, const struct mqtt_connect *p)
     if (c->state != MQTT_NEW || !mqtt_login(c, p)) return false;
 
     c->state = MQTT_LOGGED_IN;
+    mqtt_lockout_note_user(c);
     c->publisher = (3 * store_fixed_hash(dun_blob_text(c->who.user)) +
                     store_fixed_hash(dun_blob_text(c->client))) |
                    1;
@@ -98,6 +100,7 @@ static bool encode_will(struct mqtt_conn *c, const struct mqtt_message *will, st
         .type = STORE_OP_PUBLISH,
         .publish = {.channel = p.channel, .data = p.data, .tags = p.tags, .options = p.options}};
     store_op_encode(&op, out);
+    dun_blob_set(&c->will_channel, p.channel);
     return true;
 }
 
@@ -117,7 +120,6 @@ static void prepare_attach(struct mqtt_conn *c, const struct mqtt_connect *p, st
     if (s->hub->options->mqtt.will_grace_s != 0 && mqtt_worker_of(s->hub)->has_windows)
         e.flags |= SESSION_CANCELS_WILL;
     session_entry_write(&mqtt_work(c)->takeover, &e);
-    c->has_will = will.len != 0;
     c->awaits_session = true;
     c->state = MQTT_ATTACHING;
 }
@@ -195,7 +197,8 @@ static enum claim find_claim(const struct mqtt_conn *c, struct dun_slice unread)
     struct session *s = c->session;
     const struct hub_ops *ops = &s->hub->ops;
     /* Such a client can harm nothing. It may be a probe, which ends its output and awaits the CONNACK. */
-    if (ops->has_hung_up == NULL || (c->is_assigned && !c->has_will)) return CLAIM_SESSION;
+    if (ops->has_hung_up == NULL || (c->is_assigned && c->will_channel == NULL))
+        return CLAIM_SESSION;
     bool has_hung_up = ops->has_hung_up(s);
     /* A browser hangs up with a close frame, and leaves the socket open. */
     bool needs_input = has_hung_up || (c->over_ws && unread.len < WS_READ_AHEAD_MAX);
@@ -327,11 +330,8 @@ void mqtt_connect_restore(struct mqtt_conn *c, const struct session_entry *e)
     if (e->type != SESSION_RESUMED) return;
     c->awaits_session = false;
     c->doubts_unreleased = (e->flags & SESSION_NEW_EPOCH) != 0;
-    c->is_resumed = mqtt_subs_resume(c, e);
-    if (!c->is_resumed) {
-        dun_u16_set_deinit(&mqtt_work(c)->unreleased);
-        session_entry_write(&command, &(struct session_entry){.type = SESSION_CLEAR});
-        (void)mqtt_conn_submit(c, 0, &command);
-    }
+    c->is_resumed = true;
+    mqtt_subs_resume(c, e, &command);
+    if (command.len != 0) (void)mqtt_conn_submit(c, 0, &command);
     advance_between_inputs(c);
 }

@@ -68,8 +68,10 @@ static uint8_t qos_of(const struct mqtt_sub *ms, const struct mqtt_message *m)
     return m->qos < granted ? m->qos : granted;
 }
 
-static bool is_hidden(const struct mqtt_conn *c, const struct store_msg *m)
+static bool is_hidden(const struct mqtt_conn *c, const struct mqtt_sub *ms,
+                      const struct store_msg *m)
 {
+    if (ms->reads_all && rules_decision_holds(session_is_reviewed(c->session))) return false;
     return rules_delivery_checks_topic() && mqtt_permit_hides(c, store_msg_origin(m));
 }
 
@@ -78,7 +80,7 @@ static bool is_hidden(const struct mqtt_conn *c, const struct store_msg *m)
 static bool leaves_to_others(struct mqtt_conn *c, struct mqtt_sub *ms, const struct store_msg *m)
 {
     struct session *s = c->session;
-    if (!mqtt_sub_is_shared(ms) || !rules_unequal_member_leaves() || !is_hidden(c, m) ||
+    if (!mqtt_sub_is_shared(ms) || !rules_unequal_member_leaves() || !is_hidden(c, ms, m) ||
         mqtt_permit_shares(c, sub_channel(ms->cursor)))
         return false;
     ms->must_rejoin = true;
@@ -100,7 +102,8 @@ bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
         return true;
     if (leaves_to_others(c, ms, m) || !mqtt_order_admits(c, ms, m)) return false;
     if (!is_reliable) return true;
-    if (!mqtt_window_has_room(c) && rules_hidden_passes_window() && is_hidden(c, m)) return true;
+    if (!mqtt_window_has_room(c) && rules_hidden_passes_window() && is_hidden(c, ms, m))
+        return true;
     return mqtt_window_admits(c, ms);
 }
 
@@ -204,7 +207,7 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     d.has_expiry = message->has_expiry;
     d.expiry_s = message->expiry_s;
     d.gap = ms->gap != HUB_GAP_NONE ? hub_gap_text(ms->gap) : NULL;
-    if (is_hidden(c, m)) return NULL;
+    if (is_hidden(c, ms, m)) return NULL;
     if ((ms->options & MQTT_OPTION_NO_LOCAL) != 0 && stored.publisher == c->publisher) return NULL;
     if (d.has_expiry && !take_waiting_time(c->session->hub, m, &d.expiry_s)) return NULL;
     if (!is_deliverable(c, &stored, &d)) return NULL;

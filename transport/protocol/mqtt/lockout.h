@@ -4,9 +4,11 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_LOCKOUT_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_LOCKOUT_H
 
-#include "transport/protocol/mqtt/worker.h"
+#include "transport/protocol/mqtt/conn.h"
 
-/* Call it once a second. It does nothing unless there was a reload since the last call. */
-void mqtt_lockout_tick(struct mqtt_worker *w);
+/* review() of struct protocol. */
+void mqtt_lockout_review(struct session *s);
+/* Call it at a login, so that a later review knows whether the user has left the list. */
+void mqtt_lockout_note_user(struct mqtt_conn *c);
 
 #endif

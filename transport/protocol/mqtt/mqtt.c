@@ -5,6 +5,7 @@
 #include "transport/protocol/http.h"
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
+#include "transport/protocol/mqtt/lockout.h"
 #include "transport/protocol/mqtt/notices.h"
 #include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/publish.h"
@@ -344,6 +345,7 @@ static void deinit(struct session *s)
     identity_deinit(&c->who);
     dun_blob_unref(c->client);
     dun_blob_unref(c->acl);
+    dun_blob_unref(c->will_channel);
     dun_free(c);
 }
 
@@ -359,6 +361,7 @@ static void begin(struct session *s, bool over_ws)
                                              .timer = timer,
                                              .close = close_session,
                                              .deinit = deinit,
+                                             .review = mqtt_lockout_review,
                                              .replied = replied,
                                              .number = number,
                                              .started = mqtt_sub_started,

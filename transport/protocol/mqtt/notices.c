@@ -4,7 +4,6 @@
 #include "cluster/format.h"
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
-#include "transport/protocol/mqtt/lockout.h"
 #include "transport/protocol/mqtt/subscribe.h"
 
 #include <sodium.h>
@@ -161,7 +160,6 @@ static void timer(struct session *s)
     (void)sub_advance_idle(s);
     if (!w->has_windows) learn_level(w);
     (void)mqtt_worker_check_stall(w);
-    mqtt_lockout_tick(w);
     mqtt_positions_save(w);
     mqtt_worker_flush(w, true);
     session_wake(s);

@@ -9,12 +9,6 @@ static struct mqtt_rules rules_of(const struct mqtt_conn *c)
     return mqtt_users_rules(c->session->hub->options->mqtt.users);
 }
 
-bool mqtt_permit_narrows(const struct mqtt_conn *c)
-{
-    return rules_narrowing_lasts(c->was_narrowed) ||
-           c->session->hub->options->mqtt.narrow_filters || rules_of(c).file != NULL;
-}
-
 static struct mqtt_acl_question question_of(const struct mqtt_conn *c, struct dun_slice channel,
                                             enum mqtt_access access)
 {
@@ -70,16 +64,8 @@ static bool may_read(const struct mqtt_conn *c, struct dun_slice channel)
     return hub_allows(c, channel, RIGHTS_SUBSCRIBE, false);
 }
 
-/* This is all that a connection needs unless it is narrowed. */
-static bool is_denied(const struct mqtt_conn *c, struct dun_slice channel)
-{
-    return mqtt_acl_has_denials(rules_of(c).listed) &&
-           ask_rules(c, channel, MQTT_DENY) == MQTT_ACL_DENIES;
-}
-
 enum access_ruling mqtt_permit_publish(const struct mqtt_conn *c, struct dun_slice channel)
 {
-    if (!mqtt_permit_narrows(c)) return is_denied(c, channel) ? ACCESS_REFUSED : ACCESS_UNRULED;
     enum mqtt_acl_verdict verdict = ask_rules(c, channel, MQTT_WRITE);
     if (verdict != MQTT_ACL_SILENT)
         return verdict == MQTT_ACL_GRANTS ? ACCESS_ALLOWED : ACCESS_REFUSED;
@@ -88,16 +74,90 @@ enum access_ruling mqtt_permit_publish(const struct mqtt_conn *c, struct dun_sli
     return hub_allows(c, channel, RIGHTS_PUBLISH, is_subscribed) ? ACCESS_ALLOWED : ACCESS_REFUSED;
 }
 
-enum access_ruling mqtt_permit_subscribe(const struct mqtt_conn *c, struct dun_slice channel)
-{
-    if (mqtt_permit_narrows(c)) return ACCESS_ALLOWED;
-    return is_denied(c, channel) ? ACCESS_REFUSED : ACCESS_UNRULED;
-}
-
 bool mqtt_permit_hides(const struct mqtt_conn *c, struct dun_slice channel)
 {
-    return mqtt_permit_narrows(c) ? !may_read(c, channel) : is_denied(c, channel);
+    return !may_read(c, channel);
 }
+
+bool mqtt_permit_hides_nothing(const struct mqtt_conn *c, struct dun_slice channel)
+{
+    const struct mqtt_rules rules = rules_of(c);
+    return !mqtt_acl_has_denials(rules.listed) && !mqtt_acl_has_denials(rules.file) &&
+           may_read(c, channel);
+}
+
+/* ---- filters that are wider than the rights ---- */
+
+/* Appends the filter for the topics that both @a and @b match. Returns false if there are none. */
+static bool write_overlap(struct dun_slice a, struct dun_slice b, struct dun_buf *out)
+{
+    struct pattern_levels of_a = {a, 0}, of_b = {b, 0};
+    struct dun_slice x = dun_slice("", 0), y = x;
+    for (bool is_first = true;; is_first = false) {
+        /* A final # stands for each further level of the other filter. */
+        bool is_open_a = pattern_level_is(x, '#'), is_open_b = pattern_level_is(y, '#');
+        bool has_x = pattern_next_level(&of_a, &x), has_y = pattern_next_level(&of_b, &y);
+        if (!has_x && !has_y) return true;
+        if (!has_x && !is_open_a) return pattern_level_is(y, '#');
+        if (!has_y && !is_open_b) return pattern_level_is(x, '#');
+        bool takes_y =
+            pattern_level_is(x, '#') || (pattern_level_is(x, '+') && !pattern_level_is(y, '#'));
+        struct dun_slice wide = takes_y ? x : y, narrow = takes_y ? y : x;
+        if (pattern_level_is_wildcard(wide) ? !pattern_wildcard_takes(narrow, is_first)
+                                            : !dun_slice_eq(x, y))
+            return false;
+        if (!is_first) dun_buf_byte(out, '/');
+        dun_buf_slice(out, narrow);
+    }
+}
+
+struct wide_filter {
+    const struct mqtt_conn *conn;
+    struct dun_slice root, filter;
+    struct dun_buf overlap;
+};
+
+/* A denial may cover all that the filter and the grant @entry have in common. */
+static bool opens_part(void *ctx, struct dun_slice entry)
+{
+    struct wide_filter *w = ctx;
+    size_t at = w->root.len;
+    if (pattern_root_len(entry) != at || memcmp(entry.data, w->root.data, at) != 0 ||
+        pattern_kind_of(entry) > PATTERN_VALID)
+        return false;
+    w->overlap.len = 0;
+    dun_buf_slice(&w->overlap, w->root);
+    return write_overlap(dun_slice(entry.data + at, entry.len - at), w->filter, &w->overlap) &&
+           w->overlap.len <= DUN_CHANNEL_MAX && may_read(w->conn, dun_buf_view(&w->overlap));
+}
+
+static bool may_read_part(const struct mqtt_conn *c, struct dun_slice channel)
+{
+    const struct hub *h = c->session->hub;
+    struct dun_slice user = dun_blob_text(c->who.user), client = dun_blob_text(c->client);
+    struct wide_filter w = {.conn = c,
+                            .root = dun_slice(channel.data, pattern_root_len(channel)),
+                            .filter = question_of(c, channel, MQTT_READ).filter};
+    struct dun_buf listed = {0};
+    if (c->is_listed)
+        acl_expand(mqtt_users_acl(h->options->mqtt.users, user), user, client, &listed);
+    session_charge(c->session, (size_t)HUB_PATTERNS_MAX * WORK_COMMAND);
+    bool found =
+        acl_find_entry(hub_ns(h, channel), c->is_listed ? dun_buf_view(&listed) : own_acl(c), user,
+                       client, opens_part, &w);
+    dun_buf_deinit(&listed);
+    dun_buf_deinit(&w.overlap);
+    return found;
+}
+
+enum access_ruling mqtt_permit_subscribe(const struct mqtt_conn *c, struct dun_slice channel)
+{
+    bool is_granted = rules_of(c).file != NULL || may_read(c, channel) ||
+                      (pattern_is(channel) && may_read_part(c, channel));
+    return is_granted ? ACCESS_ALLOWED : ACCESS_REFUSED;
+}
+
+/* ---- refusals ---- */
 
 static bool has_rules(const struct mqtt_conn *c)
 {
@@ -156,7 +216,7 @@ static bool namespace_names_client(const struct mqtt_conn *c, struct dun_slice c
 bool mqtt_permit_shares(const struct mqtt_conn *c, struct dun_slice channel)
 {
     if (rules_name_client(c, channel, MQTT_DENY)) return false;
-    if (!mqtt_permit_narrows(c) || may_read(c, channel)) return true;
+    if (may_read(c, channel)) return true;
     /* Another member's token may have any other `acl`. */
     return own_acl(c).len == 0 && !rules_name_client(c, channel, MQTT_READ) &&
            !namespace_names_client(c, channel);

@@ -43,6 +43,7 @@ struct mqtt_sub {
     bool lags : 1;           /* order_lags() before its cursor last read */
     bool is_leaving : 1;     /* an UNSUBSCRIBE waits for its retained messages */
     bool must_rejoin : 1;    /* a member of a share has to pass the check of its rights again */
+    bool reads_all : 1;      /* mqtt_permit_hides_nothing(), as of its session's last review */
     char filter[];
 };
 

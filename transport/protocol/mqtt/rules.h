@@ -9,7 +9,7 @@ enum mqtt_mutation {
     MUTATION_SAVED_AT_SENDING = 4000,
     MUTATION_EARLY_PUBCOMP,
     MUTATION_ROUND_MOVES_CURSOR,
-    MUTATION_RIGHTS_KEPT,
+    MUTATION_LOST_RIGHT_ENDS_FILTER,
     MUTATION_NO_TURNS,
     MUTATION_NO_WATERMARK,
     MUTATION_REPEATS_ALL,
@@ -27,7 +27,7 @@ enum mqtt_mutation {
     MUTATION_GRANT_BEATS_DENIAL,
     MUTATION_HIDDEN_IS_SENT,
     MUTATION_HIDDEN_NEEDS_WINDOW,
-    MUTATION_NARROWING_FORGOTTEN,
+    MUTATION_DECISION_OUTLASTS_RELOAD,
     MUTATION_HIDDEN_SUBSCRIBER_PUBLISHES,
     MUTATION_UNEQUAL_MEMBER_JOINS,
     MUTATION_UNEQUAL_MEMBER_STAYS,
@@ -56,10 +56,10 @@ static inline bool rules_subscribing_again_keeps_cursor(void)
     return !DUN_MUTATE(MUTATION_ROUND_MOVES_CURSOR);
 }
 
-/* A user may have lost a right while its client was away. */
-static inline bool rules_resume_checks_rights(void)
+/* A resumed client does not subscribe again, so it would miss a topic for good after its right has returned. */
+static inline bool rules_filter_outlasts_right(bool was_granted)
 {
-    return !DUN_MUTATE(MUTATION_RIGHTS_KEPT);
+    return was_granted && !DUN_MUTATE(MUTATION_LOST_RIGHT_ENDS_FILTER);
 }
 
 /* A cursor that is behind may have an older message than the one that another could send now. */
@@ -164,13 +164,13 @@ static inline bool rules_hidden_passes_window(void)
     return !DUN_MUTATE(MUTATION_HIDDEN_NEEDS_WINDOW);
 }
 
-/* A reload may remove mqtt.acl_file, but the wide filters that were granted with it remain. */
-static inline bool rules_narrowing_lasts(bool was_narrowed)
+/* The review of a worker's connections takes several turns, in which messages go on. */
+static inline bool rules_decision_holds(bool is_reviewed)
 {
-    return was_narrowed && !DUN_MUTATE(MUTATION_NARROWING_FORGOTTEN);
+    return is_reviewed || DUN_MUTATE(MUTATION_DECISION_OUTLASTS_RELOAD);
 }
 
-/* Where every filter is granted, a subscription proves no right, so it must not lead to another. */
+/* A subscription proves no right, so it must not lead to another. */
 static inline bool rules_subscriber_must_read(void)
 {
     return !DUN_MUTATE(MUTATION_HIDDEN_SUBSCRIBER_PUBLISHES);

@@ -47,14 +47,17 @@ static struct mqtt_problem problem_of_access(const struct mqtt_conn *c, dun_err 
     return mqtt_permit_refusal(c, MQTT_ACT_SUBSCRIBE);
 }
 
-/* Errors: those of access_decide(), and DUN_E_CONFLICT if the client may not be a member of this share. */
+/* @resumes: the filter was granted before, so it needs no right.
+ * Errors: those of access_decide(), and DUN_E_CONFLICT if the client may not be a member of this share. */
 static dun_err decide(const struct mqtt_conn *c, struct dun_slice filter, struct dun_slice channel,
                       bool resumes, struct access_grant *out)
 {
     if (is_share(filter) && rules_share_needs_equal_rights() && !mqtt_permit_shares(c, channel))
         return DUN_E_CONFLICT;
     const struct access_request q = {.right = RIGHTS_SUBSCRIBE,
-                                     .ruling = mqtt_permit_subscribe(c, channel),
+                                     .ruling = rules_filter_outlasts_right(resumes)
+                                                   ? ACCESS_ALLOWED
+                                                   : mqtt_permit_subscribe(c, channel),
                                      .channel = channel,
                                      .session = c->session,
                                      .user = dun_blob_text(c->who.user),
@@ -95,6 +98,10 @@ struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice f
         return (struct mqtt_problem){MQTT_MALFORMED, pattern_mistake_text(kind)};
     if (kind > PATTERN_VALID)
         return (struct mqtt_problem){MQTT_BAD_FILTER, pattern_mistake_text(kind)};
+    if (mqtt_sub_find(c, filter) != NULL)
+        return mqtt_permit_subscribe(c, channel) == ACCESS_ALLOWED
+                   ? (struct mqtt_problem){0}
+                   : mqtt_permit_refusal(c, MQTT_ACT_SUBSCRIBE);
     if (goes_direct(c, filter)) return GOES_DIRECT;
     if (c->sub_count == MQTT_SUBS_MAX)
         return (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
@@ -229,7 +236,7 @@ static void place(struct mqtt_conn *c, struct mqtt_sub *ms)
     grant.sub.recoverable = grant.sub.positioned = grant.sub.deletions = true;
     grant.sub.joins = false;
     if (mqtt_permit_hides(c, channel)) grant.sub.listed = grant.sub.announced = false;
-    c->was_narrowed = mqtt_permit_narrows(c);
+    ms->reads_all = mqtt_permit_hides_nothing(c, channel);
     ms->cursor = sub_create(c->session, channel, grant.ns, &grant.sub);
     if (ms->cursor == NULL) {
         refuse_sub(c, ms, (struct mqtt_problem){MQTT_QUOTA_EXCEEDED, BUDGET_REFUSAL});
@@ -304,11 +311,14 @@ void mqtt_subs_retry(struct mqtt_conn *c)
     session_wake(c->session);
 }
 
-void mqtt_subs_check_shares(struct mqtt_conn *c)
+void mqtt_subs_review(struct mqtt_conn *c)
 {
     DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
-        if (!mqtt_sub_is_shared(ms)) break;
-        if (ms->cursor != NULL && !mqtt_permit_shares(c, sub_channel(ms->cursor)))
+        if (ms->cursor == NULL) continue;
+        struct dun_slice channel = sub_channel(ms->cursor);
+        ms->reads_all = mqtt_permit_hides_nothing(c, channel);
+        if ((pattern_is(channel) && !sub_namespace(ms->cursor)->allow_wildcards) ||
+            (mqtt_sub_is_shared(ms) && !mqtt_permit_shares(c, channel)))
             drop_cursor(c, ms);
     }
 }
@@ -353,7 +363,7 @@ void mqtt_sub_restore(struct mqtt_conn *c, const struct session_entry *e)
         (e->flags & SESSION_OWES_VALUES) != 0;
 }
 
-static bool has_lost_right(const struct mqtt_conn *c, const struct mqtt_sub *ms)
+static bool is_forbidden(const struct mqtt_conn *c, const struct mqtt_sub *ms)
 {
     char text[DUN_CHANNEL_MAX];
     struct dun_slice channel;
@@ -361,18 +371,19 @@ static bool has_lost_right(const struct mqtt_conn *c, const struct mqtt_sub *ms)
     bool fits = mqtt_channel_of(c, pattern_of(mqtt_sub_filter(ms)), text, &channel);
     dun_err e = fits ? decide(c, mqtt_sub_filter(ms), channel, true, &grant) : DUN_E_NAME;
     if (e == DUN_OK || e == DUN_E_OVERLOADED) return false;
-    mqtt_log_refusal(c, mqtt_sub_filter(ms),
-                     (struct mqtt_problem){
-                         MQTT_NOT_AUTHORIZED,
-                         "the user has lost the right to this filter, so its session begins anew"});
+    mqtt_log_refusal(c, mqtt_sub_filter(ms), problem_of_access(c, e));
     return true;
 }
 
-bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e)
+void mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e, struct dun_buf *commands)
 {
-    bool is_allowed = true;
-    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
-        is_allowed = is_allowed && !(rules_resume_checks_rights() && has_lost_right(c, ms));
+    DUN_LIST_EACH_SAFE (ms, &c->subs, struct mqtt_sub, in_conn) {
+        if (is_forbidden(c, ms)) {
+            session_entry_write(commands, &(struct session_entry){.type = SESSION_UNSUBSCRIBE,
+                                                                  .id = ms->position->id});
+            mqtt_sub_remove(c, ms);
+            continue;
+        }
         /* A subscription from before the route stays, since older messages may wait for it. */
         if (goes_direct(c, mqtt_sub_filter(ms)))
             mqtt_log_refusal(c, mqtt_sub_filter(ms), GOES_DIRECT);
@@ -384,10 +395,6 @@ bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e)
         mqtt_order_enter(
             c, ms, ms->values_at != 0 && ms->values_at < ms->passed ? ms->values_at : ms->passed);
     }
-    if (is_allowed) return true;
-    DUN_LIST_EACH_SAFE (ms, &c->subs, struct mqtt_sub, in_conn)
-        mqtt_sub_remove(c, ms);
-    return false;
 }
 
 void mqtt_sub_move_slot(struct mqtt_conn *c, const struct session_entry *e)

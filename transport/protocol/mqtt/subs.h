@@ -31,7 +31,7 @@ struct mqtt_request {
 };
 
 struct mqtt_sub *mqtt_sub_find(const struct mqtt_conn *c, struct dun_slice filter);
-/* Returns a problem without a text if @filter may become a new subscription. */
+/* Returns a problem without a text if @filter may become a subscription, or be subscribed again. */
 struct mqtt_problem mqtt_sub_check(const struct mqtt_conn *c, struct dun_slice filter);
 struct mqtt_sub *mqtt_sub_add(struct mqtt_conn *c, struct dun_slice filter);
 void mqtt_sub_remove(struct mqtt_conn *c, struct mqtt_sub *ms);
@@ -40,15 +40,15 @@ void mqtt_request_refuse(struct mqtt_conn *c, struct mqtt_request *r, uint32_t i
 
 void mqtt_subs_place(struct mqtt_conn *c); /* only input() may call it */
 void mqtt_subs_retry(struct mqtt_conn *c); /* for the timer */
-/* After a reload: @c joins each share again that it may no longer be a member of, which closes it. */
-void mqtt_subs_check_shares(struct mqtt_conn *c);
+/* After a reload: places each cursor again that would be refused, whose refusal closes @c. */
+void mqtt_subs_review(struct mqtt_conn *c);
 void mqtt_subs_deinit(struct mqtt_conn *c);
 
-/* These take the notices SUBSCRIBE, WINDOW and RESUMED. If the client has lost the right to one of its subscriptions,
- * the last removes all, and returns false. */
+/* These take the notices SUBSCRIBE, WINDOW and RESUMED. The last removes the subscriptions that the client
+ * cannot have, and appends the @commands that tell the store. */
 void mqtt_sub_restore(struct mqtt_conn *c, const struct session_entry *e);
 void mqtt_sub_restore_window(struct mqtt_conn *c, const struct session_entry *e);
-bool mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e);
+void mqtt_subs_resume(struct mqtt_conn *c, const struct session_entry *e, struct dun_buf *commands);
 /* Takes the notice LENT, RECALLED or ADOPTED, or a committed SAVE_OFFERED that returns a slot. */
 void mqtt_sub_move_slot(struct mqtt_conn *c, const struct session_entry *e);
 

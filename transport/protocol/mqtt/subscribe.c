@@ -173,7 +173,7 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
         ms = NULL;
     }
     bool is_new = ms == NULL;
-    struct mqtt_problem problem = is_new ? mqtt_sub_check(c, f->text) : (struct mqtt_problem){0};
+    struct mqtt_problem problem = mqtt_sub_check(c, f->text);
     if (problem.reason == MQTT_MALFORMED) {
         mqtt_conn_refuse(c, f->text, problem);
         return;

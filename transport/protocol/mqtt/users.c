@@ -125,6 +125,11 @@ bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b)
     return true;
 }
 
+bool mqtt_users_has(const struct mqtt_users *users, struct dun_slice name)
+{
+    return find_user(users, name) != NULL;
+}
+
 bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice name)
 {
     const struct user *u = find_user(users, name);

@@ -29,6 +29,7 @@ void mqtt_users_unref(const struct mqtt_users *users);
 
 size_t mqtt_users_count(const struct mqtt_users *users);
 bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
+bool mqtt_users_has(const struct mqtt_users *users, struct dun_slice name);
 /* A disabled user may not log in by any means. mqtt_users_check() does not look at this. */
 bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice name);
 /* Returns a number that changes with the user's password hash, or 0 if there is none. */

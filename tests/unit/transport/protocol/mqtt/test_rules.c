@@ -134,18 +134,28 @@ static void subscribing_again_loses_no_message(void **state)
     expect(c, "32 ('a' 0000 32)");
 }
 
-static void a_lost_right_ends_the_session(void **state)
+static void reload_open_tree(bool is_open)
+{
+    f->options.insecure = is_open;
+    hub_set_options(&f->hub, &f->options);
+}
+
+static void a_filter_is_silent_while_its_right_is_gone(void **state)
 {
     (void)state;
     struct fx_client *c = subscribed_lamp();
     say(c, "e0 00");
     run(true);
     fx_publish(f, "@t:a", "1");
-    f->options.insecure = false;
+    reload_open_tree(false);
 
-    c = connect_lamp(CONNECT, "20 (00 00)");
+    c = connect_lamp(CONNECT SUBSCRIBE, "20 (01 00)");
+    expect(c, "90 (0001 80)");
     assert_int_equal(c->got.len, 0);
-    assert_int_equal(c->s.phase, SESSION_OPEN);
+    reload_open_tree(true);
+    fx_publish(f, "@t:a", "2");
+    run(true);
+    expect(c, "32 ('a' 0000 32)");
 }
 
 static struct fx_client *lamp_with_two_filters(void)
@@ -380,6 +390,22 @@ static void a_round_skips_nothing_while_the_log_is_unknown(void **state)
     expect(c, "32 ('a' 0000 32)");
 }
 
+/* Does what a reload does with an acl_file of @text, or without one if that is NULL. The review has yet to
+ * reach the connections. */
+static void use_acl_file(const char *text)
+{
+    struct mqtt_users *users = mqtt_users_create();
+    struct mqtt_rules rules = {.file = text == NULL ? NULL : mqtt_acl_create()};
+    struct dun_slice user = dun_slice("", 0);
+    for (struct dun_slice rest = dun_slice_str(text == NULL ? "" : text); rest.len != 0;)
+        assert_null(mqtt_acl_read_line(rules.file, dun_slice_take(&rest, '\n'), &user));
+    mqtt_users_set_rules(users, rules);
+    mqtt_users_unref(f->options.mqtt.users);
+    f->options.mqtt.users = users;
+    f->options.insecure = false;
+    session_begin_review(&f->hub);
+}
+
 static void a_connection_may_close_while_an_unsubscribe_waits(void **state)
 {
     (void)state;
@@ -388,13 +414,13 @@ static void a_connection_may_close_while_an_unsubscribe_waits(void **state)
     retain(sensor, "33 ('b' 0001 31)");
     struct fx_client *c = clients[client_count++] = fx_client_of(f, &protocol_mqtt);
     say(c, "10 ('MQTT' 05 02 0000 (21 0001) 'lamp')"); /* Its Receive Maximum is 1. */
-    say(c, "82 (0001 00 'a' 01 'b' 01 'c' 01)");
+    say(c, "82 (0001 00 'a' 01 'b' 01 '$share/g/c' 01)");
     run(true);
     say(c, "a2 (0002 00 'a' 'b')");
     run(true);
     /* One timer ends the wait, and places a cursor again for which the right is gone. */
-    mqtt_sub_restart(&c->s, mqtt_sub_find(mqtt_conn(&c->s), dun_slice_str("c"))->cursor);
-    f->options.insecure = false;
+    mqtt_sub_restart(&c->s, mqtt_sub_find(mqtt_conn(&c->s), dun_slice_str("$share/g/c"))->cursor);
+    use_acl_file("pattern deny %c");
     fx_time(f, 3000);
     run(true);
     assert_int_not_equal(c->s.phase, SESSION_OPEN);
@@ -536,20 +562,6 @@ static void a_member_that_has_stalled_takes_one_job_at_a_time(void **state)
     }
 }
 
-/* Does what a reload does with an acl_file of @text, or without one if that is NULL. */
-static void use_acl_file(const char *text)
-{
-    struct mqtt_users *users = mqtt_users_create();
-    struct mqtt_rules rules = {.file = text == NULL ? NULL : mqtt_acl_create()};
-    struct dun_slice user = dun_slice("", 0);
-    for (struct dun_slice rest = dun_slice_str(text == NULL ? "" : text); rest.len != 0;)
-        assert_null(mqtt_acl_read_line(rules.file, dun_slice_take(&rest, '\n'), &user));
-    mqtt_users_set_rules(users, rules);
-    mqtt_users_unref(f->options.mqtt.users);
-    f->options.mqtt.users = users;
-    f->options.insecure = false;
-}
-
 /* MQTT 3.1.1 refuses a publish by closing the connection. */
 static void expect_refusal(struct fx_client *c, const char *publish)
 {
@@ -630,11 +642,12 @@ static void a_hidden_message_needs_no_window(void **state)
     assert_true(dun_slice_eq(dun_buf_view(&c->got), bytes_of("30 ('c' () 33)")));
 }
 
-static void a_wide_filter_stays_narrow_without_its_file(void **state)
+static void a_reload_applies_before_its_review(void **state)
 {
     (void)state;
     struct fx_client *c = lamp_with_wide_filter();
     use_acl_file(NULL);
+    fx_publish(f, "@t:a", "1");
     fx_publish(f, "@t:b", "1");
     run(true);
     assert_int_equal(c->got.len, 0);
@@ -777,7 +790,7 @@ static const struct CMUnitTest stories[] = {
                                     tear_down),
     cmocka_unit_test_setup_teardown(pubcomp_follows_the_commit_of_the_release, set_up, tear_down),
     cmocka_unit_test_setup_teardown(subscribing_again_loses_no_message, set_up, tear_down),
-    cmocka_unit_test_setup_teardown(a_lost_right_ends_the_session, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_filter_is_silent_while_its_right_is_gone, set_up, tear_down),
     cmocka_unit_test_setup_teardown(two_filters_keep_one_order, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_cursor_does_not_run_ahead_of_its_worker, set_up, tear_down),
     cmocka_unit_test_setup_teardown(only_what_is_unacknowledged_comes_again, set_up, tear_down),
@@ -798,7 +811,7 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_denial_wins_in_an_open_namespace, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_wide_filter_gets_only_what_it_may_read, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_hidden_message_needs_no_window, set_up, tear_down),
-    cmocka_unit_test_setup_teardown(a_wide_filter_stays_narrow_without_its_file, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(a_reload_applies_before_its_review, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_hidden_topic_makes_no_publisher, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_share_refuses_rights_by_client_id, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_member_that_loses_a_right_leaves_its_messages, set_up,
