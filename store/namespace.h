@@ -21,9 +21,8 @@ struct store_namespace {
     /* These two are only compared with those of other peers, since a publish says what it wants. */
     uint64_t value_ttl_ms; /* 0 = for ever */
     bool keeps_values;
-    bool announce_deletions;   /* its subscribers get them; see deletion.h */
-    bool size_limits_sessions; /* history_size also applies to owed messages; see backlog/ */
-    bool evicted_last;         /* when memory is short, the messages of other namespaces go first */
+    bool announce_deletions; /* its subscribers get them; see deletion.h */
+    bool evicted_last;       /* when memory is short, the messages of other namespaces go first */
     bool indexed; /* in a feed, its channels can be found by a pattern; see part_values.h */
 };
 

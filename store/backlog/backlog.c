@@ -59,15 +59,16 @@ struct backlog_view backlogs_view(const struct backlogs *all, struct dun_slice n
 
 static void check_queue(const struct backlog_tree *tree, const struct backlog_queue *q)
 {
-    uint64_t bytes[BACKLOG_STANDINGS] = {0}, seq = 0;
+    uint64_t bytes = 0, alone_bytes = 0, seq = 0;
     for (const struct msg_entry *e; (e = msg_set_after(&q->msgs, seq)) != NULL; seq = e->msg->seq) {
         const struct msg_entry *shared = msg_set_find(&tree->msgs, e->msg->seq);
         DUN_ASSERT(shared != NULL && shared->msg == e->msg);
         DUN_ASSERT(e->msg->seq > backlog_low(q->backlog) || dun_list_linked(&q->in_releasing));
-        for (uint32_t standing = 0; standing <= shared->standing; standing++)
-            bytes[standing] += store_msg_cost(e->msg);
+        bytes += store_msg_cost(e->msg);
+        if (shared->is_alone) alone_bytes += store_msg_cost(e->msg);
     }
-    DUN_ASSERT(q->backlog->queue == q && seq != 0 && memcmp(bytes, q->bytes, sizeof bytes) == 0);
+    DUN_ASSERT(q->backlog->queue == q && seq != 0 && bytes == q->bytes &&
+               alone_bytes == q->alone_bytes);
 }
 
 /* Returns the bytes of its sets and of the messages that only they have. */
@@ -84,14 +85,13 @@ static uint64_t check_tree(const struct backlog_tree *tree, const struct store_o
     for (const struct msg_entry *e; (e = msg_set_after(&tree->msgs, seq)) != NULL;) {
         seq = e->msg->seq;
         entries -= e->backlogs;
-        DUN_ASSERT((e->standing == BACKLOG_IN_HISTORY) == (e->msg->owner != NULL));
+        DUN_ASSERT(e->is_alone == (e->msg->owner == NULL));
         DUN_ASSERT(dun_list_linked(&e->msg->fifo));
-        if (e->standing == BACKLOG_IN_HISTORY) continue;
+        if (!e->is_alone) continue;
         sum.messages++;
         sum.bytes += store_msg_cost(e->msg);
-        if (e->standing == BACKLOG_BEYOND) sum.beyond += store_msg_cost(e->msg);
     }
-    DUN_ASSERT(entries == 0 && sum.messages == counted->messages && sum.beyond == counted->beyond);
+    DUN_ASSERT(entries == 0 && sum.messages == counted->messages);
     return sum.bytes;
 }
 

@@ -10,14 +10,6 @@ struct backlogs;
 struct store;
 struct store_group;
 
-/* Each step further down is more exposed to eviction. */
-enum backlog_standing {
-    BACKLOG_IN_HISTORY, /* the history has the message too, and is charged for it */
-    BACKLOG_ALONE,      /* only backlogs have it */
-    BACKLOG_BEYOND,     /* likewise, and its channel has history_size newer ones */
-    BACKLOG_STANDINGS
-};
-
 struct backlogs *backlogs_create(struct store *s, struct store_group *g);
 void backlogs_moved(struct backlogs *all, struct store_group *to);
 /* For a group that is being freed: lets go of one message, or returns false if none is left. */
@@ -48,8 +40,8 @@ bool backlogs_can_release(const struct backlogs *all);
 void backlogs_release(struct backlogs *all, uint32_t max);
 /* The oldest message of the namespace @ns is past history_ttl. */
 void backlogs_expire_oldest(struct backlogs *all, uint32_t ns);
-/* The session with the most bytes from @standing down loses a message; see ranks.c. false: there is none. */
-bool backlogs_evict(struct backlogs *all, uint32_t ns, enum backlog_standing standing);
+/* The session whose backlogs take the most memory loses a message; see ranks.c. false: there is none. */
+bool backlogs_evict(struct backlogs *all, uint32_t ns);
 
 /* ---- readers ---- */
 

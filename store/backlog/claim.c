@@ -123,7 +123,7 @@ struct backlog_lag backlog_claim_lag(const struct backlog_claim *claim, uint64_t
     if (sent_to > claim->position.key)
         owed = msg_set_count_after(&q->msgs, sent_to) + unacknowledged;
     return (struct backlog_lag){owed < kept ? owed : kept, first->msg->time_ms,
-                                q->bytes[BACKLOG_IN_HISTORY] + 2 * q->msgs.bytes};
+                                q->bytes + 2 * q->msgs.bytes};
 }
 
 uint64_t backlog_claim_lost(const struct backlog_claim *claim)

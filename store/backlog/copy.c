@@ -43,7 +43,6 @@ bool backlogs_take_old(struct backlogs *all, const struct store_old_msg *old, bo
     }
     if (copy == NULL) return false;
     store_msg_unref(copy);
-    backlog_fit_topic(all, index, hash, c != NULL ? c->count : 0);
     return true;
 }
 

@@ -24,35 +24,33 @@ struct backlog {
     uint8_t name[]; /* its filter, with the tree's root */
 };
 
-/* See ranks.c. Its arrays are used from BACKLOG_ALONE on. */
+/* See ranks.c. */
 struct backlog_owner {
     struct dun_map_node node;
-    struct dun_min_heap queues[BACKLOG_STANDINGS];
-    struct dun_min_node ranks[BACKLOG_STANDINGS];
+    struct dun_min_heap queues;
+    struct dun_min_node rank;
 };
 
 struct backlog_queue {
     struct backlog *backlog;
     struct backlog_owner *owner;
     struct msg_set msgs;
-    uint64_t bytes[BACKLOG_STANDINGS]; /* of its messages from that standing down */
-    struct dun_min_node ranks[BACKLOG_STANDINGS];
+    uint64_t bytes, alone_bytes; /* of its messages; of those that only backlogs have */
+    struct dun_min_node in_tree, in_owner;
     struct dun_list_node in_releasing;
     uint8_t ns;
 };
 
 struct backlog_topic {
-    struct dun_map_node node;      /* by the keyed hash of the channel's name */
-    struct dun_list alone, beyond; /* oldest first */
-    uint32_t alone_count;
+    struct dun_map_node node; /* by the keyed hash of the channel's name */
+    struct dun_list msgs;
 };
 
 struct backlog_tree {
     struct msg_set msgs;
     struct dun_map owners;
-    /* The largest is on top. The first heap has all queues, and the others have their owners. */
-    struct dun_min_heap ranks[BACKLOG_STANDINGS];
-    uint64_t bytes; /* of its messages and sets */
+    struct dun_min_heap queues, owner_ranks; /* the largest is on top */
+    uint64_t bytes;                          /* of its messages and sets */
 };
 
 enum { BACKLOG_CACHED_CHANNELS = 1024, BACKLOG_CACHED_MATCHES = 2 };
@@ -117,8 +115,7 @@ static inline struct store_msg *backlog_oldest(const struct backlog_queue *q)
 /* As dun_min_heap_at(), for the queues by all their bytes. */
 static inline struct backlog_queue *backlog_ranked(const struct backlog_tree *t, uint32_t index)
 {
-    return DUN_ITEM(dun_min_heap_at(&t->ranks[BACKLOG_IN_HISTORY], index), struct backlog_queue,
-                    ranks);
+    return DUN_ITEM(dun_min_heap_at(&t->queues, index), struct backlog_queue, in_tree);
 }
 
 /* @b may lack owed messages up to @seq. */
@@ -141,15 +138,12 @@ uint32_t backlog_match_cached(struct backlogs *all, const struct store_channel *
 
 void backlog_rank(struct backlogs *all,
                   struct backlog_queue *q); /* its bytes or claims have changed */
-/* Returns NULL if no backlog has anything from @standing down, which is not BACKLOG_IN_HISTORY. */
-struct backlog_queue *backlog_next_to_lose(const struct backlog_tree *tree,
-                                           enum backlog_standing standing);
+/* Returns NULL if no backlog has a message. */
+struct backlog_queue *backlog_next_to_lose(const struct backlog_tree *tree);
 
 /* ---- queue.c ---- */
 
 /* Adds @m, unless @b has it already. */
 void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct store_msg *m);
-/* Applies history_size to the messages that have left the history of a channel, which still has @in_history. */
-void backlog_fit_topic(struct backlogs *all, uint8_t ns, uint64_t hash, uint32_t in_history);
 
 #endif

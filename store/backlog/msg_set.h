@@ -10,8 +10,8 @@
 struct msg_entry {
     struct store_msg *msg;
     uint32_t backlogs; /* These three are used only in a tree's set; see internal.h. */
-    uint8_t standing;
-    bool was_lost; /* by one of its backlogs */
+    bool is_alone;     /* only backlogs have it, so the history is not charged for it */
+    bool was_lost;     /* by one of its backlogs */
 };
 
 /* Zero-initialise to start. An empty set has no memory to free. */

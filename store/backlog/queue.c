@@ -5,8 +5,6 @@
 #include "store/backlog/rules.h"
 #include "store/envelope.h"
 
-enum { FIT_MAX = 8 /* messages in one call, which is more than a publish adds */ };
-
 static const uint64_t plus = 1, minus = UINT64_MAX; /* as factors of unsigned sums */
 
 static void charge(const struct backlogs *all, uint8_t ns, uint64_t bytes)
@@ -21,30 +19,12 @@ static struct backlog_topic *topic_of(const struct backlogs *all, uint64_t hash)
     return DUN_ITEM(dun_map_get(&all->topics, hash), struct backlog_topic, node);
 }
 
-static struct store_msg *first_of(const struct dun_list *list)
+/* Moves the message of @e into the list of its topic, or out of it. Its queues are left to the caller, and
+ * so is its reference if it leaves the list. */
+static void file_under(struct backlogs *all, uint8_t ns, struct msg_entry *e, bool is_alone)
 {
-    return DUN_ITEM(dun_list_first(list), struct store_msg, fifo);
-}
-
-static void count_alone(struct backlogs *all, uint8_t ns, struct backlog_topic *t,
-                        const struct msg_entry *e, uint64_t sign)
-{
-    uint64_t bytes = sign * store_msg_cost(e->msg);
-    if (e->standing == BACKLOG_IN_HISTORY) return;
-    if (e->standing == BACKLOG_ALONE) t->alone_count += (uint32_t)sign;
-    store_share_add_owed(all->group, ns,
-                         (struct store_owed){.bytes = bytes,
-                                             .beyond = e->standing == BACKLOG_BEYOND ? bytes : 0,
-                                             .messages = sign});
-}
-
-/* Moves the message of @e between the lists of its topic. Its queues are left to the caller, and so is
- * its reference if it returns to BACKLOG_IN_HISTORY. */
-static void file_under(struct backlogs *all, uint8_t ns, struct msg_entry *e,
-                       enum backlog_standing standing)
-{
-    if (e->standing == standing) return;
-    if (e->standing == BACKLOG_IN_HISTORY) (void)store_msg_ref(e->msg);
+    if (e->is_alone == is_alone) return;
+    if (is_alone) (void)store_msg_ref(e->msg);
     uint64_t hash = store_name_hash(all->store, store_msg_origin(e->msg));
     struct backlog_topic *t = topic_of(all, hash);
     if (t == NULL) {
@@ -52,15 +32,15 @@ static void file_under(struct backlogs *all, uint8_t ns, struct msg_entry *e,
         dun_map_insert(&all->topics, &t->node, hash);
         charge(all, ns, BACKLOG_TOPIC_COST);
     }
-    count_alone(all, ns, t, e, minus);
-    e->standing = (uint8_t)standing;
-    count_alone(all, ns, t, e, plus);
+    uint64_t sign = is_alone ? plus : minus;
+    store_share_add_owed(
+        all->group, ns,
+        (struct store_owed){.bytes = sign * store_msg_cost(e->msg), .messages = sign});
+    e->is_alone = is_alone;
     dun_list_remove(&e->msg->fifo);
-    if (standing != BACKLOG_IN_HISTORY) {
-        struct dun_list *list = standing == BACKLOG_ALONE ? &t->alone : &t->beyond;
-        bool is_oldest = dun_list_empty(list) || e->msg->seq < first_of(list)->seq;
-        (is_oldest ? dun_list_prepend : dun_list_append)(list, &e->msg->fifo);
-    } else if (t->alone_count == 0 && dun_list_empty(&t->beyond)) {
+    if (is_alone) {
+        dun_list_append(&t->msgs, &e->msg->fifo);
+    } else if (dun_list_empty(&t->msgs)) {
         dun_map_remove(&all->topics, &t->node);
         dun_free(t);
         charge(all, ns, minus * BACKLOG_TOPIC_COST);
@@ -72,8 +52,8 @@ static void file_under(struct backlogs *all, uint8_t ns, struct msg_entry *e,
 static void weigh(struct backlog_queue *q, const struct msg_entry *e, uint64_t sign)
 {
     uint64_t bytes = sign * store_msg_cost(e->msg);
-    for (uint32_t standing = 0; standing <= e->standing; standing++)
-        q->bytes[standing] += bytes;
+    q->bytes += bytes;
+    if (e->is_alone) q->alone_bytes += bytes;
 }
 
 /* The sets of @q and of its tree took @before bytes. */
@@ -99,7 +79,7 @@ void backlog_add(struct backlogs *all, struct backlog *b, uint8_t ns, struct sto
     if (e == NULL) {
         e = msg_set_add(&tree->msgs, m);
         tree->bytes += store_msg_cost(m);
-        if (m->owner == NULL) file_under(all, ns, e, BACKLOG_ALONE);
+        if (m->owner == NULL) file_under(all, ns, e, true);
     }
     e->backlogs++;
     (void)msg_set_add(&b->queue->msgs, e->msg);
@@ -119,9 +99,9 @@ static void take_out(struct backlogs *all, struct backlog_queue *q, uint64_t seq
     weigh(q, e, minus);
     backlog_rank(all, q);
     if (--e->backlogs == 0) {
-        bool was_alone = e->standing != BACKLOG_IN_HISTORY;
+        bool was_alone = e->is_alone;
         all->group->shares[q->ns].removed += was_alone;
-        file_under(all, q->ns, e, BACKLOG_IN_HISTORY);
+        file_under(all, q->ns, e, false);
         msg_set_remove(&tree->msgs, seq);
         tree->bytes -= store_msg_cost(m);
         if (was_alone) store_msg_unref(m);
@@ -135,11 +115,10 @@ static void take_out(struct backlogs *all, struct backlog_queue *q, uint64_t seq
     dun_free(q);
 }
 
-static void set_standing(struct backlogs *all, uint8_t ns, struct msg_entry *e,
-                         enum backlog_standing standing)
+static void set_alone(struct backlogs *all, uint8_t ns, struct msg_entry *e, bool is_alone)
 {
     const struct msg_entry before = *e;
-    file_under(all, ns, e, standing);
+    file_under(all, ns, e, is_alone);
     uint32_t count = backlog_match(all, store_msg_origin(e->msg));
     for (uint32_t i = 0; i < count; i++) {
         const struct backlog *b = all->matches[i];
@@ -184,34 +163,12 @@ static void lose_everywhere(struct backlogs *all, const struct store_msg *m,
         if (backlog_has(all->matches[i], seq)) lose(all, all->matches[i]->queue, seq, why);
 }
 
-/* A peer that is behind has yet to learn whether the last messages that it knows were delivered. */
-static void lose_to_size(struct backlogs *all, const struct store_msg *m)
-{
-    bool is_sure = all->store->is_current || !store_is_young(m->time_ms, all->group->clock_ms);
-    lose_everywhere(all, m, is_sure ? STORE_LOSS_SIZE : STORE_LOSS_CAUSES);
-}
-
-void backlog_fit_topic(struct backlogs *all, uint8_t ns, uint64_t hash, uint32_t in_history)
-{
-    const struct backlog_topic *t;
-    for (uint32_t n = 0; n < FIT_MAX && (t = topic_of(all, hash)) != NULL; n++) {
-        const struct store_namespace *options = &all->store->namespaces[ns];
-        if (rules_size_limits_backlog(options->size_limits_sessions) && !dun_list_empty(&t->beyond))
-            lose_to_size(all, first_of(&t->beyond));
-        else if (t->alone_count != 0 && t->alone_count + in_history > options->history_size)
-            set_standing(all, ns, msg_set_find(&all->trees[ns].msgs, first_of(&t->alone)->seq),
-                         BACKLOG_BEYOND);
-        else
-            return;
-    }
-}
-
 void backlogs_purge(struct backlogs *all, struct dun_slice channel)
 {
     if (all == NULL) return;
     uint64_t hash = store_name_hash(all->store, channel);
     for (const struct backlog_topic *t; (t = topic_of(all, hash)) != NULL;)
-        lose_everywhere(all, first_of(dun_list_empty(&t->beyond) ? &t->alone : &t->beyond),
+        lose_everywhere(all, DUN_CONTAINER(dun_list_first(&t->msgs), struct store_msg, fifo),
                         STORE_LOSS_CAUSES);
 }
 
@@ -220,9 +177,9 @@ void backlogs_expire_oldest(struct backlogs *all, uint32_t ns)
     lose_everywhere(all, msg_set_after(&all->trees[ns].msgs, 0)->msg, STORE_LOSS_TTL);
 }
 
-bool backlogs_evict(struct backlogs *all, uint32_t ns, enum backlog_standing standing)
+bool backlogs_evict(struct backlogs *all, uint32_t ns)
 {
-    struct backlog_queue *q = all == NULL ? NULL : backlog_next_to_lose(&all->trees[ns], standing);
+    struct backlog_queue *q = all == NULL ? NULL : backlog_next_to_lose(&all->trees[ns]);
     if (q == NULL) return false;
     lose(all, q, backlog_oldest(q)->seq, STORE_LOSS_MEMORY);
     return true;
@@ -243,7 +200,6 @@ void backlogs_published(struct backlogs *all, const struct store_channel *c, str
         else if (m->seq > backlog_low(b))
             backlog_add(all, b, c->ns, m);
     }
-    backlog_fit_topic(all, c->ns, c->node.hash, c->count);
 }
 
 void backlogs_left_history(struct backlogs *all, const struct store_channel *c,
@@ -251,13 +207,13 @@ void backlogs_left_history(struct backlogs *all, const struct store_channel *c,
 {
     struct msg_entry *e = msg_set_find(backlogs_messages(all, c->ns), m->seq);
     if (e == NULL || e->msg != m) return;
-    set_standing(all, c->ns, e, BACKLOG_ALONE);
-    backlog_fit_topic(all, c->ns, c->node.hash, c->count);
+    set_alone(all, c->ns, e, true);
+    if (!rules_backlog_outlasts_history()) lose_everywhere(all, m, STORE_LOSS_CAUSES);
 }
 
 void backlogs_return_to_history(struct backlogs *all, uint8_t ns, struct msg_entry *e)
 {
-    set_standing(all, ns, e, BACKLOG_IN_HISTORY);
+    set_alone(all, ns, e, false);
 }
 
 void backlogs_replace(struct backlogs *all, struct msg_entry *e, struct store_msg *clone)
@@ -265,7 +221,7 @@ void backlogs_replace(struct backlogs *all, struct msg_entry *e, struct store_ms
     for (uint32_t i = backlog_match(all, store_msg_origin(clone)); i-- > 0;)
         if (backlog_has(all->matches[i], clone->seq))
             msg_set_find(&all->matches[i]->queue->msgs, clone->seq)->msg = clone;
-    if (e->standing != BACKLOG_IN_HISTORY) {
+    if (e->is_alone) {
         dun_list_insert_after(&e->msg->fifo, &clone->fifo);
         dun_list_remove(&e->msg->fifo);
     }

@@ -19,22 +19,19 @@ static uint64_t bytes_of(const struct dun_min_node *n)
     return n->place == 0 ? 0 : rules_largest_is_lowest(n->key);
 }
 
-static void set_weight(struct backlog_tree *tree, struct backlog_queue *q,
-                       enum backlog_standing standing, uint64_t bytes)
+static void set_weight(struct backlog_tree *tree, struct backlog_queue *q, uint64_t bytes)
 {
     struct backlog_owner *o = q->owner;
-    uint64_t before = bytes_of(&q->ranks[standing]);
+    uint64_t before = bytes_of(&q->in_owner);
     if (bytes == before) return;
-    set_rank(&o->queues[standing], &q->ranks[standing], bytes);
-    set_rank(&tree->ranks[standing], &o->ranks[standing],
-             bytes_of(&o->ranks[standing]) - before + bytes);
+    set_rank(&o->queues, &q->in_owner, bytes);
+    set_rank(&tree->owner_ranks, &o->rank, bytes_of(&o->rank) - before + bytes);
 }
 
 static void leave_owner(struct backlog_tree *tree, struct backlog_queue *q)
 {
-    set_weight(tree, q, BACKLOG_ALONE, 0);
-    set_weight(tree, q, BACKLOG_BEYOND, 0);
-    if (q->owner->queues[BACKLOG_ALONE].count == 0) {
+    set_weight(tree, q, 0);
+    if (q->owner->queues.count == 0) {
         dun_map_remove(&tree->owners, &q->owner->node);
         dun_free(q->owner);
     }
@@ -54,8 +51,7 @@ void backlog_rank(struct backlogs *all, struct backlog_queue *q)
 {
     struct backlog_tree *tree = &all->trees[q->ns];
     uint64_t key = key_of_owner(q->backlog);
-    set_rank(&tree->ranks[BACKLOG_IN_HISTORY], &q->ranks[BACKLOG_IN_HISTORY],
-             q->bytes[BACKLOG_IN_HISTORY]);
+    set_rank(&tree->queues, &q->in_tree, q->bytes);
     if (q->owner != NULL && (q->msgs.count == 0 || q->owner->node.hash != key))
         leave_owner(tree, q);
     if (q->msgs.count == 0) return;
@@ -66,17 +62,13 @@ void backlog_rank(struct backlogs *all, struct backlog_queue *q)
         dun_map_insert(&tree->owners, &q->owner->node, key);
     }
     /* With many overlapping filters, the queues alone can fill the memory. */
-    set_weight(tree, q, BACKLOG_ALONE,
-               q->bytes[BACKLOG_ALONE] + q->msgs.bytes + BACKLOG_QUEUE_COST);
-    set_weight(tree, q, BACKLOG_BEYOND, q->bytes[BACKLOG_BEYOND]);
+    set_weight(tree, q, q->alone_bytes + q->msgs.bytes + BACKLOG_QUEUE_COST);
 }
 
-struct backlog_queue *backlog_next_to_lose(const struct backlog_tree *tree,
-                                           enum backlog_standing standing)
+struct backlog_queue *backlog_next_to_lose(const struct backlog_tree *tree)
 {
-    struct dun_min_node *top = dun_min_heap_at(&tree->ranks[standing], 0);
-    if (top == NULL) return NULL;
-    const struct backlog_owner *o = DUN_CONTAINER(top - standing, struct backlog_owner, ranks);
-    return DUN_CONTAINER(dun_min_heap_at(&o->queues[standing], 0) - standing, struct backlog_queue,
-                         ranks);
+    const struct backlog_owner *o =
+        DUN_ITEM(dun_min_heap_at(&tree->owner_ranks, 0), struct backlog_owner, rank);
+    if (o == NULL) return NULL;
+    return DUN_CONTAINER(dun_min_heap_at(&o->queues, 0), struct backlog_queue, in_owner);
 }

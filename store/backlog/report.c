@@ -12,12 +12,12 @@ static void offer(struct store_backlogs *out, const struct store_group *g,
                   const struct backlog_queue *q)
 {
     uint32_t i = out->count;
-    for (; i != 0 && out->largest[i - 1].bytes < q->bytes[BACKLOG_IN_HISTORY]; i--)
+    for (; i != 0 && out->largest[i - 1].bytes < q->bytes; i--)
         if (i < STORE_LARGEST_BACKLOGS) out->largest[i] = out->largest[i - 1];
     if (i == STORE_LARGEST_BACKLOGS) return;
     out->count += out->count < STORE_LARGEST_BACKLOGS;
     out->largest[i] = (struct store_backlog){.messages = q->msgs.count,
-                                             .bytes = q->bytes[BACKLOG_IN_HISTORY],
+                                             .bytes = q->bytes,
                                              .age_ms = age_ms(g, backlog_oldest(q)->time_ms),
                                              .subscribers = q->backlog->claims.count};
     memcpy(out->largest[i].filter, q->backlog->name, q->backlog->len);

@@ -11,7 +11,6 @@ enum { STORE_LARGEST_BACKLOGS = 5 };
 enum store_loss_cause {
     STORE_LOSS_MEMORY, /* store.max_memory, or the namespace's */
     STORE_LOSS_TTL,    /* history_ttl */
-    STORE_LOSS_SIZE,   /* a history_size that the operator wrote */
     STORE_LOSS_CAUSES
 };
 

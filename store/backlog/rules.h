@@ -5,13 +5,13 @@
 #include "store/rules.h"
 
 /* X(constant, name, what it breaks) */
-#define BACKLOG_MUTATION_MAP(X)                                                             \
-    X(SIZE_CUTS_BACKLOG, size_cuts_backlog, "the default history_size drops owed messages") \
-    X(OWED_GOES_FIRST, owed_goes_first, "owed messages are evicted before the history")     \
-    X(HISTORY_GOES_WHOLE, history_goes_whole, "a backlog leaves its tree no history")       \
-    X(SMALLEST_LOSES, smallest_loses, "an abandoned session evicts the others' messages")   \
-    X(STREAM_DROPS_OWED, stream_drops_owed, "a snapshot has only the history")              \
-    X(REFILL_DROPS_OWED, refill_drops_owed, "a refill has only the history")                \
+#define BACKLOG_MUTATION_MAP(X)                                                           \
+    X(SIZE_CUTS_BACKLOG, size_cuts_backlog, "history_size drops owed messages")           \
+    X(OWED_GOES_FIRST, owed_goes_first, "owed messages are evicted before the history")   \
+    X(HISTORY_GOES_WHOLE, history_goes_whole, "a backlog leaves its tree no history")     \
+    X(SMALLEST_LOSES, smallest_loses, "an abandoned session evicts the others' messages") \
+    X(STREAM_DROPS_OWED, stream_drops_owed, "a snapshot has only the history")            \
+    X(REFILL_DROPS_OWED, refill_drops_owed, "a refill has only the history")              \
     X(SILENT_BACKLOG, silent_backlog, "a backlog hides that it has lost messages")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -21,10 +21,10 @@ enum backlog_mutation {
 };
 #undef X
 
-/* An operator who wrote a history_size may rely on it to spare a device its stale commands. */
-static inline bool rules_size_limits_backlog(bool is_written)
+/* history_size is for readers without a session. What a session is owed goes only by age or for memory. */
+static inline bool rules_backlog_outlasts_history(void)
 {
-    return is_written || DUN_MUTATE(MUTATION_SIZE_CUTS_BACKLOG);
+    return !DUN_MUTATE(MUTATION_SIZE_CUTS_BACKLOG);
 }
 
 /* A tree evicts its history first, down to a quarter, which clean sessions and workers' notices need. */

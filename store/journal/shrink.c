@@ -8,7 +8,6 @@
 
 enum {
     SOON_MS = 15 * 60 * 1000,
-    PROBES = 15,               /* so many messages of a channel show which part of it is owed */
     COUNTERS = 1 << 21,        /* channels that share one seem to keep less, under both settings */
     SAMPLE_CHANNELS = 1 << 17, /* a reload holds up the peer, so it looks at about so many */
 };
@@ -31,7 +30,6 @@ static uint64_t memory_limit(const struct store_namespace *ns)
 static bool is_lowered(const struct store_namespace *before, const struct store_namespace *after)
 {
     return after->history_size < before->history_size ||
-           after->size_limits_sessions > before->size_limits_sessions ||
            after->history_ttl_ms < before->history_ttl_ms ||
            memory_limit(after) < memory_limit(before);
 }
@@ -90,32 +88,6 @@ static void note_loss(struct shrink_loss *loss, const struct store_namespace *ns
     note_loss_of("messages", loss, ns, before, after);
 }
 
-static bool size_cuts_owed(const struct store_namespace *before,
-                           const struct store_namespace *after)
-{
-    return after->size_limits_sessions &&
-           (!before->size_limits_sessions || after->history_size < before->history_size / 2);
-}
-
-/* The owed messages beyond @size, including those that the history spares while they are young. */
-static uint64_t owed_beyond(const struct store_group *g, uint32_t ns, uint32_t size)
-{
-    const struct store_owed *alone = &g->shares[ns].use.owed;
-    const struct msg_set *all = backlogs_messages(g->backlogs, ns);
-    uint64_t count = alone->messages != 0 ? alone->beyond / (alone->bytes / alone->messages) : 0;
-    DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
-        if (c->ns != ns || c->count <= size) continue;
-        uint32_t over = c->count - size, probes = over < PROBES ? over : PROBES;
-        uint64_t hits = 0;
-        for (uint32_t i = 0; i < probes; i++)
-            hits +=
-                msg_set_find(
-                    all, store_channel_at(c, (uint32_t)((uint64_t)over * i / probes))->seq) != NULL;
-        if (hits != 0) count += hits * over / probes;
-    }
-    return count < all->count ? count : all->count;
-}
-
 static uint64_t count_alive(const struct msg_set *all, const struct holding *h, uint64_t now_ms)
 {
     uint64_t expired_to = 0;
@@ -138,10 +110,8 @@ static void note_owed(struct shrink_loss *loss, const struct store *s, uint32_t 
     for (const struct store_group *g = s->groups; g < s->groups + s->replicated_count; g++) {
         const struct msg_set *all = backlogs_messages(g->backlogs, ns);
         if (all->count == 0) continue;
-        uint64_t fit = all->count, alive = count_alive(all, &h, store_group_now(g));
-        if (size_cuts_owed(before, after)) fit -= owed_beyond(g, ns, after->history_size);
         owed += all->count;
-        h.messages += fit < alive ? fit : alive;
+        h.messages += count_alive(all, &h, store_group_now(g));
     }
     if (alone->messages != 0) h.bytes = h.messages * (alone->bytes / alone->messages);
     if (memory_limit(after) < memory_limit(before)) evict_to(&h, memory_limit(after));
@@ -184,7 +154,7 @@ void shrink_settings_write(const struct store *s, struct dun_buf *out)
         mp_write_uint(out, ns->history_size);
         mp_write_uint(out, ns->history_ttl_ms);
         mp_write_uint(out, ns->max_memory);
-        mp_write_bool(out, ns->size_limits_sessions);
+        mp_write_bool(out, false); /* the format has an unused flag here */
     }
     store_checksum_append(out, start);
 }
@@ -201,7 +171,7 @@ static bool read_settings(struct shrink_census *c, struct dun_slice bytes)
         ns->history_size = (uint32_t)mp_read_uint(&r);
         ns->history_ttl_ms = mp_read_uint(&r);
         ns->max_memory = mp_read_uint(&r);
-        ns->size_limits_sessions = mp_read_bool(&r);
+        (void)mp_read_bool(&r);
     }
     return mp_at_end(&r);
 }
@@ -287,7 +257,7 @@ static uint64_t owed_lost(const struct shrink_census *c, const struct store_name
     if (c->store->max_memory < c->max_memory / 2 || memory_limit(after) < memory_limit(before) / 2)
         lost += l->count[STORE_LOSS_MEMORY];
     if (after->history_ttl_ms < before->history_ttl_ms / 2) lost += l->count[STORE_LOSS_TTL];
-    return lost + (size_cuts_owed(before, after) ? l->count[STORE_LOSS_SIZE] : 0);
+    return lost;
 }
 
 /* Sessions can hold messages beyond history_size, which the census does not know. But if a limit has
@@ -390,8 +360,7 @@ static void add_owed(const struct store_group *g, uint32_t ns, struct holding *h
     const struct msg_set *all = backlogs_messages(g->backlogs, ns);
     if (alone->messages == 0) return;
     uint64_t each = alone->bytes / alone->messages;
-    uint64_t bytes = alone->bytes - (h->options.size_limits_sessions ? alone->beyond : 0);
-    uint64_t kept = bytes / each * count_alive(all, h, store_group_now(g)) / all->count;
+    uint64_t kept = alone->bytes / each * count_alive(all, h, store_group_now(g)) / all->count;
     h->messages += kept;
     h->bytes += kept * each;
 }
@@ -428,7 +397,6 @@ struct shrink_loss shrink_by_reload(const struct store *s, const struct store_na
         uint64_t each = samples[ns].messages != 0 ? samples[ns].bytes / samples[ns].messages : 0;
         note_loss_of("bytes", &loss, &h->options,
                      each * s->uses[ns].messages + s->uses[ns].owed.bytes, h->bytes);
-        h->options.history_size = list[index_of(list, count, h->options.name)].history_size;
         note_owed(&loss, s, ns, &s->namespaces[ns], &h->options, 0);
     }
     dun_free(samples);

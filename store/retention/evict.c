@@ -18,8 +18,6 @@ enum {
      * only so many, and one more for each HANDOVER_BYTES by which the store has grown. */
     CALL_HANDOVERS = 16,
     HANDOVER_BYTES = 8,
-    BEYOND_SHARE =
-        256, /* backlogs may take this part of the budget beyond history_size, from anybody */
     SLACK_SHARE = 1024,    /* evict this part of the budget more than needed, ... */
     SLACK_MAX = 64 * 1024, /* ... at most this, so not every publish evicts */
     ASIDE_SLACK_SHARE = 32 /* a stream makes the cuts begin again, so evict rarely */
@@ -147,19 +145,17 @@ static bool can_lose(const struct store_share_use *u)
     return u->messages != 0 || u->owed.bytes != 0;
 }
 
-/* Returns false if @g has no backlog with messages of @standing. */
-static bool cut_backlogs_of(struct pool *p, struct store_group *g, uint32_t ns,
-                            enum backlog_standing standing, uint64_t bytes)
+/* Returns false if @g has no backlog that takes memory in @ns. */
+static bool cut_backlogs_of(struct pool *p, struct store_group *g, uint32_t ns, uint64_t bytes)
 {
-    const struct store_owed *owed = &g->shares[ns].use.owed;
-    if ((standing == BACKLOG_BEYOND ? owed->beyond : owed->bytes) == 0) return false;
+    if (g->shares[ns].use.owed.bytes == 0) return false;
     uint64_t goal = above(g->bytes, bytes);
     struct store_use before = {0};
     if (!g->aside) before = store_group_enter(p->store, (uint32_t)(g - p->store->groups));
     for (uint32_t n = 0; n < BATCH_MESSAGES && g->bytes > goal; n++, p->steps++) {
         if (backlogs_can_release(g->backlogs))
             backlogs_release(g->backlogs, 1);
-        else if (!backlogs_evict(g->backlogs, ns, standing))
+        else if (!backlogs_evict(g->backlogs, ns))
             break;
     }
     if (!g->aside) store_group_leave(p->store, (uint32_t)(g - p->store->groups), before);
@@ -167,15 +163,14 @@ static bool cut_backlogs_of(struct pool *p, struct store_group *g, uint32_t ns,
 }
 
 /* Takes one batch from the largest backlogs of @ns, and frees about @bytes at most. */
-static void cut_backlogs(struct pool *p, uint32_t ns, enum backlog_standing standing,
-                         uint64_t bytes)
+static void cut_backlogs(struct pool *p, uint32_t ns, uint64_t bytes)
 {
     if (p->aside) {
         DUN_LIST_EACH (g, &p->store->asides, struct store_group, in_asides)
-            if (cut_backlogs_of(p, g, ns, standing, bytes)) return;
+            if (cut_backlogs_of(p, g, ns, bytes)) return;
     } else {
         for (uint32_t i = 0; i < p->store->group_count; i++)
-            if (cut_backlogs_of(p, &p->store->groups[i], ns, standing, bytes)) return;
+            if (cut_backlogs_of(p, &p->store->groups[i], ns, bytes)) return;
     }
     DUN_UNREACHABLE();
 }
@@ -186,7 +181,7 @@ static void evict_from(struct pool *p, uint32_t ns, uint64_t bytes)
     const struct store_share_use *u = use_of(p->store, p->aside, ns);
     uint64_t all = history_bytes(u), longer = 0;
     if (backlogs_are_next(u)) {
-        cut_backlogs(p, ns, BACKLOG_ALONE, bytes);
+        cut_backlogs(p, ns, bytes);
         return;
     }
     if (u->surplus > all / STORE_ALLOWANCE_SHARE && cut_some(p, ns, STORE_CUT_SURPLUS, bytes))
@@ -204,7 +199,6 @@ static void evict_from(struct pool *p, uint32_t ns, uint64_t bytes)
 struct survey {
     uint32_t largest;      /* of the namespaces with messages; STORE_NS_NONE: there is none */
     uint32_t most_surplus; /* the namespace with the most of it */
-    uint32_t most_beyond;  /* likewise, for what backlogs keep beyond history_size */
     uint64_t surplus, empty;
 };
 
@@ -220,7 +214,6 @@ static struct survey survey(const struct store *s, bool aside)
         v.empty += store_empty_bytes(u);
         v.surplus += u->surplus;
         if (u->surplus > use_of(s, aside, v.most_surplus)->surplus) v.most_surplus = ns;
-        if (u->owed.beyond > use_of(s, aside, v.most_beyond)->owed.beyond) v.most_beyond = ns;
         if (!can_lose(u) || rank <= highest) continue;
         highest = rank;
         v.largest = ns;
@@ -238,15 +231,10 @@ static uint64_t excess(const struct store *s, const struct survey *v, uint64_t l
 
 static void evict_some(struct pool *p, const struct survey *v, uint64_t bytes)
 {
-    uint64_t beyond = above(use_of(p->store, p->aside, v->most_beyond)->owed.beyond,
-                            p->store->max_memory / BEYOND_SHARE);
     if (v->surplus > store_allowance(p->store) &&
         cut_some(p, v->most_surplus, STORE_CUT_SURPLUS, bytes))
         return;
-    if (beyond != 0 && v->most_beyond != v->largest)
-        cut_backlogs(p, v->most_beyond, BACKLOG_BEYOND, bytes < beyond ? bytes : beyond);
-    else
-        evict_from(p, v->largest, bytes);
+    evict_from(p, v->largest, bytes);
 }
 
 static bool ends_with(const struct dun_map_node *node, const void *tombstone)

@@ -3,8 +3,7 @@
  * (1) What no setting asks to keep, beyond store_allowance(): a tree's young messages in excess of
  *     history_size, and empty channels. Only an operation can drop a channel (idle.h), so until then
  *     it does not count.
- * (2) The namespace with the most evictable bytes, which is max-min fairness. But first go the messages
- *     that another tree's backlogs keep beyond history_size, except for a few.
+ * (2) The namespace with the most evictable bytes, which is max-min fairness.
  * (3) In that namespace, the oldest of the messages beyond their channel's newest 16, then 8, and so
  *     on. Long histories always keep a part of the memory, or a crowd of quiet channels would leave a
  *     busy one too little for its clients to reconnect.

@@ -75,7 +75,6 @@ static void add_owed(struct store_owed *sum, struct store_owed change, uint64_t 
 {
     sum->bytes += sign * change.bytes;
     sum->messages += sign * change.messages;
-    sum->beyond += sign * change.beyond;
 }
 
 void store_share_add_owed(struct store_group *g, uint8_t ns, struct store_owed change)

@@ -32,7 +32,6 @@ enum store_queue {
 /* What backlogs take beside the history; see backlog/backlog.h. */
 struct store_owed {
     uint64_t bytes, messages;
-    uint64_t beyond; /* the bytes of the messages beyond history_size */
 };
 
 struct store_share_use {

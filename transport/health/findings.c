@@ -143,7 +143,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                   "give all voters the same cluster.primaries, and reload"},
     [FINDING_OWED_EXPIRED] = {"owed_expired", LEVEL_NOTICE, "backlog", NULL,
                               "see `dunlin sessions usage`; remove abandoned sessions, or raise "
-                              "history_ttl and remove history_size in MQTT's namespace"},
+                              "history_ttl in MQTT's namespace"},
     [FINDING_NOT_UPGRADED] =
         {"not_upgraded", LEVEL_NOTICE, "upgrade", NULL,
          "run dunlin cluster upgrade, once all peers have this release and you will not go back"},

@@ -155,7 +155,7 @@
     stay spread.
 - code: owed_expired
   meaning: >-
-    Like `owed_lost`, but the messages had passed `history_ttl`, or a `history_size` that you have set. That may be
+    Like `owed_lost`, but the messages had passed `history_ttl`. That may be
     intended, for devices that never return.
 - code: not_upgraded
   meaning: >-

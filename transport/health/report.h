@@ -49,7 +49,7 @@ struct peer_report {
         struct dun_slice json;
         struct {
             struct dun_slice json;
-            uint64_t max_memory, history_size, history_ttl;
+            uint64_t max_memory, history_ttl;
         } lost;
     } owed;
     struct {

@@ -239,7 +239,6 @@ static void judge_owed(const struct peer_facts *p, struct findings *all)
         uint64_t lost;
         enum finding_code code;
     } causes[] = {{"max_memory", p->report.owed.lost.max_memory, FINDING_OWED_LOST},
-                  {"history_size", p->report.owed.lost.history_size, FINDING_OWED_EXPIRED},
                   {"history_ttl", p->report.owed.lost.history_ttl, FINDING_OWED_EXPIRED}};
     for (size_t i = 0; i < DUN_COUNT(causes); i++) {
         unsigned long long lost = causes[i].lost;
@@ -247,7 +246,6 @@ static void judge_owed(const struct peer_facts *p, struct findings *all)
         facts_note(all, causes[i].code, p,
                    "%.*s has dropped %llu message%s that MQTT sessions were owed, because of %s",
                    TEXT(p->name), lost, lost == 1 ? "" : "s", causes[i].setting);
-        if (causes[i].code == FINDING_OWED_EXPIRED) break; /* a peer has each finding only once */
     }
 }
 

@@ -100,12 +100,6 @@ static void finish_namespace(struct config *c, const struct config_source *at)
         warn_of_open_tree(c, &c->namespaces[n]);
         warn_of_closed_tree(c, &c->namespaces[n]);
         config_finish_routes(c);
-        if (option_is_given(c, n, "history_size"))
-            config_warn(c, option_source(c, n, "history_size"),
-                        "history_size also limits what waits for a persistent session or a share "
-                        "in namespace \"%s\", to %u messages of each topic; remove it to keep them "
-                        "while there is memory",
-                        name, c->namespaces[n].store.history_size);
         if (c->namespaces[n].new_channels == 0)
             c->namespaces[n].new_channels = NEW_CHANNELS_DEFAULT;
     }

@@ -20,8 +20,7 @@ static bool has_topics(const struct config *c, uint32_t n)
 static void set_defaults(struct config *c, uint32_t n)
 {
     struct hub_namespace *ns = &c->namespaces[n];
-    ns->store.size_limits_sessions = option_is_given(c, n, "history_size");
-    if (!ns->store.size_limits_sessions) ns->store.history_size = HISTORY_SIZE;
+    if (!option_is_given(c, n, "history_size")) ns->store.history_size = HISTORY_SIZE;
     if (!option_is_given(c, n, "history_ttl")) ns->store.history_ttl_ms = 7ULL * DAY_MS;
     if (ns->store.history_meta_ttl_ms == 0) ns->store.history_meta_ttl_ms = 30ULL * DAY_MS;
     if (!option_is_given(c, n, "allow_wildcards")) ns->allow_wildcards = true;

@@ -121,7 +121,7 @@ story('a broadcast to many sleepers is stored once, and reaches each', async () 
   });
 });
 
-story('10,000 jobs wait for a slow share, but a history_size that is written limits a session', async () => {
+story('10,000 jobs wait for a slow share, and a history_size that is written limits no session', async () => {
   // A tree spares young messages from history_size, so two clusters share that wait.
   const [{ peer, voter, office }, limited] = await Promise.all([start({}), start({}, { history_size: 3 })]);
   await leaveSleepers(limited.peer, 'lamp/set');
@@ -134,7 +134,7 @@ story('10,000 jobs wait for a slow share, but a history_size that is written lim
   await until('history_size applies', 60_000, async () =>
     (await historyLength(limited.voter, 'lamp/set')) === 3 && (await historyLength(voter, 'jobs/print')) === 1000, { every: 200 });
 
-  await expectWaiting(limited.peer, 'lamp/set', ['GAP', ...TEN.slice(-3)]);
+  await expectWaiting(limited.peer, 'lamp/set', TEN);
   for (const members of shares) {
     members.forEach(beginToAcknowledge);
     const got = () => members.flatMap((member) => member.inbox);

@@ -134,7 +134,7 @@ provokes(['keeps_less'], async (sees) => {
   assert.equal((await sees('keeps_less', n1, e1)).peer, 'n3');
 });
 
-for (const [code, tree] of [['owed_lost', { max_memory: '1MiB' }], ['owed_expired', { history_size: 5 }]])
+for (const [code, tree] of [['owed_lost', { max_memory: '1MiB' }], ['owed_expired', { history_ttl: '2s' }]])
   provokes([code], async (sees) => {
     const { all: [n1, e1] } = await startMqtt({ peers: 1, edges: 1, tree, extra: set('store.max_message_size=64KiB') });
     const sleeper = await mqttClient(e1, { clean: false, properties: { sessionExpiryInterval: 3600 } });

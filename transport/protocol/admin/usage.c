@@ -115,7 +115,7 @@ static void write_losses(struct prom *p, const struct store_losses *losses)
 {
     prom_family(p, "owed_lost_total",
                 "Owed messages that this voter has dropped. The label cause "
-                "is max_memory, history_ttl or history_size.");
+                "is max_memory or history_ttl.");
     for (enum store_loss_cause cause = 0; cause < STORE_LOSS_CAUSES; cause++) {
         prom_label(p, "cause", hub_loss_cause(cause));
         prom_value(p, losses->count[cause], PROM_ONE);

@@ -77,19 +77,16 @@ static void a_share_is_owed_all_after_its_slowest_slot(void **state)
     assert_int_equal(bx_report(x.store).messages, 0);
 }
 
-static void a_written_history_size_also_limits_what_has_left_the_history(void **state)
+static void history_size_does_not_limit_what_has_left_the_history(void **state)
 {
-    struct store_namespace tree = bx_tree(4);
     (void)state;
-    tree.size_limits_sessions = true;
-    start(tree, FX_BIG, "a");
+    start(bx_tree(4), FX_BIG, "a");
     bx_publish(&x, "@t:a", 10, true);
     bx_wait(&x, BX_AGED_MS);
-    expect("@t:a", 4, true);
+    expect("@t:a", 10, false);
     bx_drop(&x, "@t:a");
     bx_publish(&x, "@t:a", 3, true);
-    expect("@t:a", 4, true);
-    assert_int_equal(lost(STORE_LOSS_SIZE), 9);
+    expect("@t:a", 13, false);
 }
 
 static void history_remove_ends_them_without_an_alarm(void **state)
@@ -199,7 +196,18 @@ static void a_loss_counts_once_and_not_after_the_message_has_expired(void **stat
     assert_int_equal(lost(STORE_LOSS_TTL), 5);
 }
 
-static void what_is_beyond_history_size_takes_only_free_memory(void **state)
+static void a_backlog_within_its_fair_share_loses_nothing_to_another_namespace(void **state)
+{
+    (void)state;
+    start(bx_tree(4), MEMORY, "jobs");
+    bx_publish(&x, "@t:jobs", FITTING / 4, true);
+    bx_wait(&x, BX_AGED_MS);
+    bx_publish(&x, "chat", 2 * FITTING, true);
+    assert_true(usage_of(0).evicted > 0);
+    expect("@t:jobs", FITTING / 4, false);
+}
+
+static void a_backlog_leaves_another_namespace_its_fair_share(void **state)
 {
     (void)state;
     start(bx_tree(4), MEMORY, "#");
@@ -208,7 +216,7 @@ static void what_is_beyond_history_size_takes_only_free_memory(void **state)
     for (uint32_t i = 0; i < FITTING / 10; i++) {
         bx_wait(&x, BX_AGED_MS);
         bx_publish(&x, "@t:flood", 20, true);
-        bx_publish(&x, "chat", 8, true);
+        bx_publish(&x, "chat", 4, true);
     }
     assert_int_equal(usage_of(0).evicted, 0);
     assert_true(lost(STORE_LOSS_MEMORY) > FITTING);
@@ -260,7 +268,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(messages_wait_for_the_last_subscriber_and_then_leave_nothing),
         TEST(a_share_is_owed_all_after_its_slowest_slot),
-        TEST(a_written_history_size_also_limits_what_has_left_the_history),
+        TEST(history_size_does_not_limit_what_has_left_the_history),
         TEST(history_remove_ends_them_without_an_alarm),
         TEST(they_expire_once_the_peer_knows_that_they_were_not_delivered),
         TEST(the_largest_backlog_pays_for_the_limit_of_its_namespace),
@@ -268,7 +276,8 @@ int main(void)
         TEST(no_publish_hands_much_of_the_history_over_to_backlogs),
         TEST(a_session_with_many_small_backlogs_loses_before_a_share_with_one),
         TEST(a_loss_counts_once_and_not_after_the_message_has_expired),
-        TEST(what_is_beyond_history_size_takes_only_free_memory),
+        TEST(a_backlog_within_its_fair_share_loses_nothing_to_another_namespace),
+        TEST(a_backlog_leaves_another_namespace_its_fair_share),
         TEST(a_stream_without_backlogs_leaves_the_history_to_tell_of_losses),
         TEST(a_stream_tells_of_more_losses_than_fit_into_a_chunk),
     };

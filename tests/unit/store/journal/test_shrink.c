@@ -156,12 +156,13 @@ static void backlogs_count_as_history(void **state)
 {
     static const struct {
         uint64_t ttl_hours, own_kib;
-        bool size_is_written, loses;
-    } t[] = {{100, 0, true, true},
-             {4, 0, false, true},
-             {14, 0, false, false},
-             {100, 100, false, true},
-             {100, 500, false, false}};
+        uint32_t size;
+        bool loses;
+    } t[] = {{100, 0, 9, false},
+             {4, 0, 10, true},
+             {14, 0, 10, false},
+             {100, 100, 10, true},
+             {100, 500, 10, false}};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct store_namespace tree = bx_tree(10);
@@ -172,7 +173,7 @@ static void backlogs_count_as_history(void **state)
         shrink_settings_write(before, &settings);
         tree.history_ttl_ms = t[i].ttl_hours * HOUR_MS;
         tree.max_memory = t[i].own_kib * KIB;
-        tree.size_limits_sessions = t[i].size_is_written;
+        tree.history_size = t[i].size;
         assert_int_equal(shrink_by_reload(before, &tree, 1).before != 0, t[i].loses);
         struct store *after = bx_store(tree, FX_BIG);
         struct shrink_census *census = shrink_census_begin(after, dun_buf_view(&settings));
@@ -206,11 +207,13 @@ static void fill_burst(struct store *s, struct shrink_census *census, bool is_ow
 static void most_of_the_bytes_or_of_the_owed_messages_count_too(void **state)
 {
     static const struct {
-        uint32_t size_before, written_size;
+        uint32_t size_before, size_after;
         uint64_t own_kib;
         bool is_owed, loses;
-    } t[] = {{10, 10, 0, true, true},  {10, 10, 0, false, false}, {150, 150, 0, true, false},
-             {10, 0, 300, true, true}, {10, 0, 900, true, false}, {200, 10, 0, false, true}};
+    } t[] = {{150, 149, 0, true, false},
+             {10, 10, 300, true, true},
+             {10, 10, 900, true, false},
+             {200, 10, 0, false, true}};
     (void)state;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct store_namespace tree = bx_tree(t[i].size_before);
@@ -219,8 +222,7 @@ static void most_of_the_bytes_or_of_the_owed_messages_count_too(void **state)
         fill_burst(before, NULL, t[i].is_owed);
         shrink_settings_write(before, &settings);
         tree.max_memory = t[i].own_kib * KIB;
-        tree.size_limits_sessions = t[i].written_size != 0;
-        if (tree.size_limits_sessions) tree.history_size = t[i].written_size;
+        tree.history_size = t[i].size_after;
         if ((shrink_by_reload(before, &tree, 1).before != 0) != t[i].loses)
             fail_msg("row %zu at a reload", i);
         struct store *after = bx_store(tree, FX_BIG);

@@ -212,7 +212,7 @@ static void what_a_peer_reports_of_itself(void **state)
         {"restart_needed", .others = EDGE("'restart_needed':true")},
         {"", .n3 = ",'owed':{'messages':9,'lost':{}}"},
         {"owed_lost", .n3 = ",'owed':{'lost':{'max_memory':1}}"},
-        {"owed_expired", .n3 = ",'owed':{'lost':{'history_ttl':1,'history_size':2}}"},
+        {"owed_expired", .n3 = ",'owed':{'lost':{'history_ttl':1}}"},
         {"", .n3 = ",'mqtt':{'stuck':{'client_id':'meter','topic':'debug'}}"},
         {"values_full", .n3 = ",'state_percent':90"},
         {"", .n3 = ",'tree':'@iot','tree_channels':786431"},
