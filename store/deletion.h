@@ -6,6 +6,8 @@
  *     message, and always gets an offset.
  * (2) A value with STORE_TTL_ANNOUNCED does not expire by itself. The group's primary proposes a deletion
  *     for it, which has no request, and takes effect only if the channel's value is due by then.
+ *     In a tree, each peer gives that message an envelope with QoS 0 and STORE_ENVELOPE_LAPSED, because
+ *     MQTT announces no expiry. The operation lacks it, so that (1) applies, and it is no logical state.
  * (3) A tree's channel remembers that a deletion has left its history, so a round can still tell of it.
  * (4) Deletions need FORMAT_DELETIONS (cluster/format.h). The hub decides who sees them. */
 #ifndef DUN_STORE_DELETION_H
@@ -30,6 +32,20 @@ static inline bool store_tags_delete(struct dun_slice tags)
 static inline bool store_msg_deletes(const struct store_msg *m)
 {
     return m->tags_len != 0 && store_tags_delete(store_msg_tags(m));
+}
+
+static inline bool store_msg_is_lapse(const struct store_msg *m)
+{
+    return store_msg_deletes(m) &&
+           (store_envelope_read(store_msg_tags(m)).flags & STORE_ENVELOPE_LAPSED) != 0;
+}
+
+/* Returns true if clients take @m for a deletion. That includes a Kafka tombstone, which has this tag
+ * first, and then those of its headers (transport/kafka/value.h). */
+static inline bool store_msg_reads_as_deletion(const struct store_msg *m)
+{
+    return dun_slice_is(m->data, STORE_DELETION_DATA) &&
+           dun_slice_starts(store_msg_tags(m), "{\"deleted\":\"true\"");
 }
 
 #endif

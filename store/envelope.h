@@ -17,7 +17,8 @@ enum store_envelope_flag {
     STORE_ENVELOPE_WILL = 1 << 4,
     /* These two need FORMAT_ROUTES. */
     STORE_ENVELOPE_SENDER = 1 << 5,
-    STORE_ENVELOPE_IMPORTED = 1 << 6
+    STORE_ENVELOPE_IMPORTED = 1 << 6,
+    STORE_ENVELOPE_LAPSED = 1 << 7 /* the deletion of a value that has expired; see deletion.h */
 };
 
 enum { STORE_ENVELOPE_HEAD = 9, STORE_ENVELOPE_NAME_MAX = 1024 /* a longer name is cut */ };
@@ -76,7 +77,7 @@ static inline bool store_tags_share_publisher(struct dun_slice tags, struct dun_
            memcmp(a.data + 1, b.data + 1, STORE_ENVELOPE_HEAD - 1) == 0;
 }
 
-/* The time after which MQTT no longer delivers @m. */
+/* The time after which @m reaches no reader. */
 static inline uint64_t store_msg_lifetime_ms(const struct store_msg *m)
 {
     struct store_envelope e = store_envelope_read(store_msg_tags(m));

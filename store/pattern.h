@@ -14,6 +14,7 @@
 #include "base/slice.h"
 
 enum { PATTERN_LEVELS_MAX = 32, PATTERN_PLUSES_MAX = 8, PATTERN_IN_FEED_MAX = 250 /* bytes */ };
+enum { TREE_FIRST_SEQ = 1 /* an empty tree is here, since offset 0 means "no position" */ };
 
 /* The length of the root of @name, with its ':'. 0: it is in no tree. */
 static inline size_t pattern_root_len(struct dun_slice name)

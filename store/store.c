@@ -167,11 +167,27 @@ static struct store_msg *create_message(struct store *s, const struct store_grou
     return m;
 }
 
+/* As create_message(), for the deletion of a value that has expired in a tree; see (2) of deletion.h. */
+static struct store_msg *create_lapse(struct store *s, const struct store_group *g,
+                                      const struct store_op *op)
+{
+    struct dun_buf tags = {0};
+    dun_buf_str(&tags, STORE_DELETION_TAGS);
+    store_envelope_write(&tags, &(struct store_envelope){.flags = STORE_ENVELOPE_LAPSED});
+    struct store_op marked = *op;
+    marked.publish.tags = dun_buf_view(&tags);
+    struct store_msg *m = create_message(s, g, &marked, NULL);
+    dun_buf_deinit(&tags);
+    return m;
+}
+
 /* Gives @c the message of @op, with the next seq. */
 static void append(struct store *s, struct store_group *g, struct store_channel *c,
                    const struct store_op *op, struct dun_blob *body)
 {
-    struct store_msg *m = create_message(s, g, op, body);
+    bool lapses =
+        c->in_tree && op->request == 0 && dun_slice_is(op->publish.tags, STORE_DELETION_TAGS);
+    struct store_msg *m = lapses ? create_lapse(s, g, op) : create_message(s, g, op, body);
     m->prev_seq = c->seq;
     m->seq = (c->in_tree ? tree_head(g) : c->seq) + 1;
     if (c->in_tree && c->seq == 0) {

@@ -13,8 +13,6 @@
 #include "store/group.h"
 #include "store/pattern.h"
 
-enum { TREE_FIRST_SEQ = 1 /* an empty tree is here, since offset 0 means "no position" */ };
-
 /* The seq of the newest message of the group's trees. */
 uint64_t tree_head(const struct store_group *g);
 

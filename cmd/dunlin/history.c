@@ -69,15 +69,17 @@ static void note_skipped(const struct history_tool *t, uint64_t next)
                     t->at.seq + 1, next - 1);
 }
 
-/* Pages go either way, so the gap lies before the lowest position of this one. */
+/* Pages go either way. Messages are missing before this one, or after a tree's value, which is its oldest. */
 static void note_gap(const struct history_tool *t, struct dun_slice result)
 {
     struct json_iter it = field_items(result, "publications");
     uint64_t lowest = t->newest && t->has_position ? t->at.seq : t->top + 1;
+    bool in_tree = pattern_in_tree(dun_slice_str(t->channel));
     for (struct json_member m; json_next_item(&it, &m);)
         if (field_u64(m.value, "offset") < lowest) lowest = field_u64(m.value, "offset");
-    (void)args_fail(EXIT_FINE, "history: gap: messages before position %" PRIu64 " may be missing",
-                    lowest);
+    (void)args_fail(EXIT_FINE,
+                    "history: gap: messages before position %" PRIu64 "%s may be missing", lowest,
+                    in_tree && lowest <= t->top ? ", or next after it," : "");
 }
 
 /* false: there is no further page. */
@@ -157,9 +159,8 @@ int dunlin_history(int argc, char **argv)
             "Prints the messages that a channel keeps, oldest first, one line each: \"SEQ DATA\".\n"
             "Without --since or --all these are the newest 20, or the newest --count.",
         .more =
-            "In a tree, name one channel and no pattern. Offsets always skip there, so --since\n"
-            "cannot tell whether messages have expired. dunlin sub --since reports that as a "
-            "gap.\n\n"
+            "In a tree, name one channel and no pattern. Messages that are missing after --since,\n"
+            "or between two lines, are reported as a gap.\n\n"
             "  dunlin history news --count 100",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),

@@ -4,4 +4,3 @@ namespaces:
     allow_wildcards: true # one subscription covers all keys
     kafka_latest: true # a new subscriber first gets each key's newest record
     conflation: 250ms # and then at most four records a second for each key
-    announce_deletions: true # every subscriber learns of a delisted stock, whatever its tag filter

@@ -105,7 +105,10 @@ static bool send_message(struct route_export *x, const struct route_moment *now,
     bool is_alone = m->seq >= x->alone_from && m->seq <= x->alone_to;
     char position[POSITION_MAX];
     if (!may_send(x, now) || (is_alone && x->first != x->next)) return false;
-    if ((store_envelope_read(message.tags).flags & STORE_ENVELOPE_IMPORTED) != 0) return true;
+    /* A tombstone for a value that has only expired here would erase the key's record in Kafka. */
+    if ((store_envelope_read(message.tags).flags &
+         (STORE_ENVELOPE_IMPORTED | STORE_ENVELOPE_LAPSED)) != 0)
+        return true;
     route_record_of(x->holder->route, &message, &x->record);
     x->record.time_ms = m->time_ms;
     (void)snprintf(position, sizeof position, "%llx:%llu",

@@ -31,10 +31,14 @@ static void check_lifetime(struct config *c, uint32_t n)
                       "would keep a value in its history for longer than this; lower history_ttl");
 }
 
-static void check_deletions(struct config *c, uint32_t n)
+static void finish_deletions(struct config *c, uint32_t n)
 {
-    const struct hub_namespace *ns = &c->namespaces[n];
+    struct hub_namespace *ns = &c->namespaces[n];
     const char *why = NULL;
+    if (!option_is_given(c, n, "announce_deletions")) {
+        ns->store.announce_deletions = ns->latest || hub_namespace_is_tree(ns);
+        return;
+    }
     if (ns->source == HUB_SOURCE_OUT)
         why = "only writes to Kafka; write kafka_direction: both";
     else if (hub_source_feeds(ns->source) && c->kafka.feeds[n].drop_tombstones != 0)
@@ -79,7 +83,7 @@ void config_finish_newest(struct config *c)
     for (uint32_t n = 0; n < c->namespace_count; n++) {
         finish_namespace(c, n);
         check_lifetime(c, n);
-        check_deletions(c, n);
+        finish_deletions(c, n);
     }
     /* The history needs the rest, since it has the newest messages too. */
     if (c->state_memory > c->max_memory / 2)

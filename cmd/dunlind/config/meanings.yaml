@@ -479,8 +479,8 @@
 - option: history_size, history_ttl
   default_means: no history
   meaning: >-
-    How many messages each channel keeps, and for how long. Set both. A tree has defaults, and there a `history_size`
-    that you write also limits what waits for MQTT's persistent sessions and shares.
+    How many messages each channel keeps, and for how long. Set both. A tree has defaults. `history_size` does not
+    limit what waits for MQTT's persistent sessions and shares.
 - option: history_meta_ttl
   default_means: 30 days, or 1 hour if `allow_publish_for_client` or `allow_publish_for_subscriber` is set
   meaning: >-
@@ -513,6 +513,7 @@
   default_means: for ever
   meaning: How long a channel's last value is kept after it was published.
 - option: announce_deletions
+  default: on in a tree, with `last_value` and with `kafka_latest`
   meaning: >-
     Subscribers get a message with the tag `deleted` when a last value is [deleted or
     expires](../build/last-values.md#deletions).

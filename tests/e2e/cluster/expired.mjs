@@ -12,7 +12,7 @@ client: {insecure: true}
 namespaces:
   - {name: short, history_size: 10, history_ttl: 4s}
   - {name: long, history_size: 10, history_ttl: 10m}
-  - {name: value, last_value: true, last_value_ttl: 1s}
+  - {name: value, last_value: true, last_value_ttl: 1s, announce_deletions: false}
 `;
 // So many channels give each voter some to lead.
 const expiring = [...Array.from({ length: 24 }, (_, i) => `short:${i}`), 'value:a'];

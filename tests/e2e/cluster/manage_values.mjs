@@ -1,12 +1,12 @@
 // Last values are listed and removed through the API and the tool, at voters and at an edge, and subscribers learn of a
-// deletion only with announce_deletions.
+// deletion unless announce_deletions is off.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { sdkClient } from '../lib/client.mjs';
 import { diskCluster } from '../lib/disk.mjs';
 import { dunlin } from '../lib/env.mjs';
-import { api, call } from '../lib/http.mjs';
+import { api, call, eventStream } from '../lib/http.mjs';
 import { run, startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { Connection, TRANSPORTS } from '../lib/transports.mjs';
@@ -24,14 +24,15 @@ api:
   scopes: {old: publish history history_remove channels, reader: values}
 namespaces:
   - {name: "", last_value: true}
-  - {name: quiet, last_value: true}
-  - {name: "@quiet", last_value: true}
-  - {name: told, last_value: true, announce_deletions: true}
-  - {name: "@told", last_value: true, announce_deletions: true}
-  - {name: slow, last_value: true, announce_deletions: true, conflation: 10ms}
-  - {name: slowquiet, last_value: true, conflation: 10ms}
-  - {name: deltaquiet, last_value: true, allowed_delta_types: fossil}
-  - {name: deltatold, last_value: true, allowed_delta_types: fossil, announce_deletions: true}
+  - {name: quiet, last_value: true, announce_deletions: false}
+  - {name: "@quiet", last_value: true, announce_deletions: false}
+  - {name: told, last_value: true}
+  - {name: "@told", last_value: true}
+  - {name: slow, last_value: true, conflation: 10ms}
+  - {name: noresume, last_value: true, force_recovery: false}
+  - {name: slowquiet, last_value: true, announce_deletions: false, conflation: 10ms}
+  - {name: deltaquiet, last_value: true, announce_deletions: false, allowed_delta_types: fossil}
+  - {name: deltatold, last_value: true, allowed_delta_types: fossil}
 `;
 const { peers, all, edges: [e1] } = await startCluster({ edges: 1, config });
 const [n1, n2] = peers;
@@ -156,7 +157,7 @@ async function subscribe(peer, channel, since) {
 }
 
 for (const name of ['told:ID/a', '@told:ID/a', '@told:ID/+', 'slow:ID/a', 'slowquiet:ID/a', 'quiet:ID/a', '@quiet:ID/a', '@quiet:ID/+'])
-  story(`${name}: live, resuming and new subscribers see a deletion only if it is announced`, async () => {
+  story(`${name}: live and resuming subscribers see a deletion if it is announced, and new ones never`, async () => {
     const subject = name.replace('ID', name.endsWith('+') ? 'many' : 'one');
     const channel = subject.replace('+', 'a');
     const deletion = name.includes('quiet') ? [] : ['deleted'];
@@ -177,7 +178,7 @@ for (const name of ['told:ID/a', '@told:ID/a', '@told:ID/+', 'slow:ID/a', 'slowq
       resumed.push(...(await atBoth(position)));
       tools.push(start(n2, 'sub', subject, '--since', `${position.epoch}:${position.offset}`, '--count', `${1 + deletion.length}`));
     }
-    for (const [group, before] of [[live, ['old', ...deletion]], [resumed, deletion], [fresh, name.startsWith('@') ? [] : deletion]])
+    for (const [group, before] of [[live, ['old', ...deletion]], [resumed, deletion], [fresh, []]])
       for (const each of group) {
         await each.reaches('new');
         assert.deepEqual(each.seen(), [...before, 'new']);
@@ -190,6 +191,27 @@ for (const name of ['told:ID/a', '@told:ID/a', '@told:ID/+', 'slow:ID/a', 'slowq
       assert.equal(status, 0);
     }
   });
+
+story('a subscriber that cannot resume gets the deletion, since it may still have the value', async () => {
+  await ask(n1, 'publish', { channel: 'noresume:a', data: 'old' });
+  await ask(n1, 'values_remove', { channel: 'noresume:a' });
+  for (const peer of [n2, e1]) await (await subscribe(peer, 'noresume:a')).reaches('deleted');
+});
+
+story('the event stream of one channel tells a deletion from a published null', async () => {
+  for (const channel of ['told:stream', '@told:stream']) {
+    await ask(n1, 'publish', { channel, data: null });
+    const streams = [n2, e1].map((peer) => eventStream(`${peer.url}/events/${channel}`));
+    const seen = ({ events }) => events.map(({ type, data }) => (type === 'message' ? data : type));
+    await until('the streams have the value', SOON, () => streams.every((stream) => seen(stream).length === 1));
+    await ask(n1, 'values_remove', { channel });
+    await until('the streams have the deletion', SOON, () => streams.every((stream) => seen(stream).length === 3));
+    for (const stream of streams) {
+      assert.deepEqual(seen(stream), ['null', 'deleted', 'null']);
+      stream.close();
+    }
+  }
+});
 
 story('history_remove announces the deletion to live and resuming subscribers', async () => {
   for (const channel of ['told:erased', '@told:erased']) {

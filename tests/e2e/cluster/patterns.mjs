@@ -67,39 +67,55 @@ story('a pattern gets what it matches, live and after a resume', async () => {
   assert.deepEqual(publications.map((pub) => pub.data), ['a/2/hum']);
 });
 
-story('history has a last value that has left the log, and recovery does not', async () => {
+story('history has a last value that has left the log, and tells of the holes around it', async () => {
   const { peers, all } = await startCluster({ peers: 1, edges: 1, config: `${CONFIG}  - {name: "@old", history_ttl: 4s}\n` });
   const channel = '@old:a';
   const before = await publish(peers[0], channel, 'before');
   const value = await publish(peers[0], channel, 'value', { retain: true });
-  await publish(peers[0], channel, 'lost');
-  const dataOf = ({ publications = [] }) => publications.map((pub) => pub.data).join();
+  const lost = await publish(peers[0], channel, 'lost');
+  // Nothing follows the value of this one, and other channels have the offsets around its messages.
+  const whole = await publish(peers[0], '@old:whole', 'before');
+  await publish(peers[0], '@old:other', 0);
+  await publish(peers[0], '@old:whole', 'value', { retain: true });
+  const last = await publish(peers[0], '@old:other', 0);
+  const dataOf = ({ publications = [], gap }) => publications.map((pub) => `${pub.data}`).join() + (gap ? ' gap' : '');
   const read = async (peer, more) => dataOf(await call(peer, 'history', { channel, limit: -1, ...more }));
   for (const peer of all) assert.equal(await read(peer), 'before,value,lost');
   for (const peer of all) {
-    await until('only the value is left', 20_000, async () => (await read(peer)) === 'value', { every: 100 });
+    await until('only the value is left', 20_000, async () => (await read(peer)) === 'value gap', { every: 100 });
     const back = await subscribe(peer, channel, before);
     assert.equal(back.gap.reason, 'expired');
-    assert.equal(dataOf((await back.raw.ask({ history: { channel, limit: 1, reverse: true } })).history), 'value');
+    assert.equal(dataOf((await back.raw.ask({ history: { channel, limit: 1, reverse: true } })).history), 'value gap');
     back.raw.close();
   }
+  await until('all have left the history', 20_000, async () => (await read(peers[0], { channel: '@old:other' })) === '', { every: 100 });
   const first = await publish(peers[0], channel, 1);
+  await publish(peers[0], '@old:new', 1);
   await publish(peers[0], channel, 2);
   const cases = [
-    [{}, 'value,1,2'],
-    [{ limit: 0 }, ''],
-    [{ limit: 2 }, 'value,1'],
-    [{ since: before, limit: 1 }, 'value'],
-    [{ since: value }, '1,2'],
-    [{ reverse: true }, '2,1,value'],
+    [{}, 'value,1,2 gap'],
+    [{ limit: 0, since: before }, ''],
+    [{ limit: 2 }, 'value,1 gap'],
+    [{ since: before, limit: 1 }, 'value gap'],
+    [{ since: value }, '1,2 gap'],
+    [{ since: lost }, '1,2'],
+    [{ reverse: true }, '2,1,value gap'],
     [{ reverse: true, limit: 2 }, '2,1'],
-    [{ reverse: true, since: first }, 'value'],
+    [{ reverse: true, since: first }, 'value gap'],
     [{ reverse: true, since: value }, ''],
+    [{ channel: '@old:whole' }, 'value'],
+    [{ channel: '@old:whole', reverse: true }, 'value'],
+    [{ channel: '@old:whole', since: whole }, 'value'],
+    [{ channel: '@old:whole', since: before }, 'value gap'],
+    [{ channel: '@old:other', since: before }, ' gap'],
+    [{ channel: '@old:other', since: last }, ''],
+    [{ channel: '@old:new', since: { offset: 0 } }, '1'],
+    [{ channel: '@old:never', since: { offset: 0 } }, ''],
   ];
   for (const peer of all)
     assert.deepEqual(await Promise.all(cases.map(async ([query]) => [query, await read(peer, query)])), cases, peer.name);
   await call(peers[0], 'history_remove', { channel });
-  for (const peer of all) assert.equal(await read(peer), '');
+  for (const peer of all) assert.deepEqual([await read(peer), await read(peer, { since: first })], ['null', 'null gap']);
 });
 
 story('a gap comes before any message, and only for patterns that have lost one', async () => {

@@ -13,8 +13,8 @@ const OPTIONS = {
   slow: '',
   board: 'conflation: 50ms',
   fleet: '',
-  told: 'allow_tags_filter: true, kafka_tags: [kind], announce_deletions: true',
-  untold: 'allow_tags_filter: true, kafka_tags: [kind]',
+  told: 'allow_tags_filter: true, kafka_tags: [kind]',
+  untold: 'allow_tags_filter: true, kafka_tags: [kind], announce_deletions: false',
 };
 const kafka = await startKafka();
 const [topics, counts] = [{}, {}];
@@ -158,11 +158,14 @@ for (const name of ['told', 'untold'])
       const [{ epoch = way.live.epoch, offset }] = way.live.pubs();
       way.back = await subscribe(await connected(way.peer), way.channel, { tf: way.tf, recover: true, epoch, offset });
     }
+    await until('the tombstone has come', SOON, () => ways.every(({ tf, live }) => tf || live.pubs().length === 2));
+    for (const way of ways) way.fresh = await subscribe(await connected(way.peer), way.channel, { tf: way.tf });
     await produce(name, [record('2')]);
-    for (const { peer, channel, tf, live, back } of ways) {
+    for (const { peer, channel, tf, live, back, fresh } of ways) {
       const seen = (sub) => sub.got().map(({ data, deleted }) => (deleted ? 'deleted' : data));
       const want = name === 'untold' && tf ? [2] : ['deleted', 2];
-      await until('the next value has come', SOON, () => seen(live).includes(2) && seen(back).includes(2));
+      await until('the next value has come', SOON, () => [live, back, fresh].every((sub) => seen(sub).includes(2)));
+      if (tf) assert.deepEqual(seen(fresh), [2]);
       assert.deepEqual([peer.name, channel, seen(live), seen(back)], [peer.name, channel, [1, ...want], want]);
     }
   });

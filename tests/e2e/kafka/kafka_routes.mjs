@@ -72,6 +72,17 @@ story('an export has every kind of message, with its key and headers', async () 
   assert.deepEqual((await read(online, 2)).map((r) => `${r.key} ${JSON.parse(r.value).event}`), ['id-c7 connected', 'id-c7 disconnected']);
 });
 
+story('an export keeps a message that has expired, and writes no tombstone for its expiry', async () => {
+  const { peers: [n1] } = await start({ to_kafka: [{ name: 'brief', filter: 'brief/#', topic: 'brief' }] }, { peers: 1 });
+  await holderOf([n1], 'brief');
+  const device = await mqttClient(n1);
+  await device.publish('brief/a', 'brief', { retain: true, properties: { messageExpiryInterval: 1 } });
+  await until('the value is deleted', SOON, async () => (await call(n1, 'history', { channel: channelOf('brief/a'), limit: 1 })).publications[0].tags.deleted);
+  await device.publish('brief/a', 'last');
+  await kafka.createTopic('brief');
+  assert.deepEqual((await read('brief', 2)).map((r) => r.value), ['brief', 'last']);
+});
+
 story('an export waits for its topic, and goes on when its holder is killed', async () => {
   const { peers } = await start({ to_kafka: [{ name: 'late', filter: 'late/#', topic: 'late' }] });
   const holder = await holderOf(peers, 'late');

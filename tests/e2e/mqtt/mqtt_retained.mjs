@@ -129,6 +129,19 @@ conforms('a retained or waiting message expires, and the others lose the time th
   assert.deepEqual(await retainedFor(publisher, `${t}/brief`), []);
 });
 
+conforms('a web page learns that a retained message has expired, and a device gets no message for that', null, '', async ({ t, connect }) => {
+  const [publisher, device] = await Promise.all([connect(n1), connect(n2)]);
+  const stream = eventStream(`${n2.url}/events/${encodeURIComponent(channelOf(t))}`);
+  await stream.opened;
+  await device.subscribe(t, { qos: 1 });
+  await publisher.publish(t, 'brief', { retain, properties: { messageExpiryInterval: 2 } });
+  assert.equal((await device.take('publish')).text, 'brief');
+  await until('the page is told', 20_000, () => stream.events.some(({ type }) => type === 'deleted')).finally(() => stream.close());
+  assert.deepEqual(await textsUntilNow(device, publisher, t), []);
+  const { publications, gap } = await call(n2, 'history', { channel: channelOf(t), limit: -1, since: { offset: 1 } });
+  assert.deepEqual([publications.map(({ data, tags }) => [data, tags]), gap], [[[null, { deleted: 'true' }]], undefined]);
+});
+
 // The store keeps this value for 16 s.
 conforms('the API and web pages lose a retained message when it expires', null, '', async ({ t, connect }) => {
   const [brief, all] = [channelOf(`${t}/brief`), channelOf(`${t}/#`)];

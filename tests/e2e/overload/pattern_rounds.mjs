@@ -22,8 +22,8 @@ store: {max_memory: 2GiB, state_memory: 1GiB}
 namespaces:
   - {name: "@iot", last_value: true, history_size: 100}
   - {name: "@timed", last_value: true, conflation: 1m}
-  - {name: "@brief", last_value: true, last_value_ttl: 2s, announce_deletions: true}
-  - {name: brief, last_value: true, last_value_ttl: 2s, announce_deletions: true}
+  - {name: "@brief", last_value: true, last_value_ttl: 2s}
+  - {name: brief, last_value: true, last_value_ttl: 2s}
 `;
 const { all } = await startCluster({ peers: 1, edges: 1, config });
 const [voter] = all;

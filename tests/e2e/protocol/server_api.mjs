@@ -166,6 +166,9 @@ story('history_remove reaches a peer that was away, and clients are told', async
   for (const peer of peers)
     await until(`${peer.name} has only what came later`, 20_000, async () =>
       `${(await admin('history', { channel, limit: -1 }, peer)).publications.map(({ data }) => data)}` === 'later');
+  const hasGap = async (query) => (await admin('history', { channel, limit: -1, ...query })).gap ?? false;
+  const queries = [{ since: { epoch, offset: 0 } }, { since: { epoch, offset: 1 } }, {}, { reverse: true }];
+  assert.deepEqual(await Promise.all(queries.map(hasGap)), [true, false, false, false]);
   const { subscribe } = await (await client(n2, { sub: 'anna' })).ask({ subscribe: { channel, recover: true, epoch } });
   assert.deepEqual(subscribe.gap, { from: 1, to: 1, reason: 'expired' });
 });

@@ -178,8 +178,9 @@ story('every transport tells a gap, and then gives the values or the rest', asyn
     const subscribers = everyWay(`${tree}:gap/+`);
     const since = await publish(`${tree}:gap/a`, 'had');
     const lost = await publish(`${tree}:gap/a`, 'lost');
-    const last = await publish(`${tree}:gap/b`, 'kept');
+    const kept = await publish(`${tree}:gap/b`, 'kept');
     await call(peer, 'history_remove', { channel: `${tree}:gap/a` }, KEY);
+    const last = { ...kept, offset: kept.offset + (retained ? 1 : 0) }; // The deletion of a value takes an offset.
     await visit(subscribers, since, 1, ({ pubs, gap, position }) => {
       assert.deepEqual(gap, { from: lost.offset, to: (retained ? last : lost).offset, reason: 'expired' });
       assert.deepEqual(pubs.map(({ data, tags }) => [data, tags.retained]), [['kept', retained]]);
@@ -311,7 +312,7 @@ story('a channel of a tree has a history of its own, which history_remove delete
   assert.deepEqual(await history({ since: at[0], limit: 1 }), messages(2));
   assert.deepEqual(await history({ since: at[3], reverse: true }), messages(2, 0));
   await call(peer, 'history_remove', { channel: a }, KEY);
-  assert.deepEqual(await history(), []);
+  assert.deepEqual(await history(), [[null, at[4].offset + 1]]);
   assert.deepEqual(await valuesOf('@state:history/+'), [[b, 3]]);
 });
 

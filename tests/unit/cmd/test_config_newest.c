@@ -61,6 +61,7 @@ static void one_option_is_enough(void **state)
         assert_int_equal(ns->conflation_ms, t[i].conflation_ms);
         assert_int_equal(ns->force_recovery, t[i].size != 0);
         assert_int_equal(ns->latest, ns->last_value);
+        assert_int_equal(ns->store.announce_deletions, ns->last_value);
         config_deinit(&c);
     }
 }

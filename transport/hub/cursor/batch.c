@@ -6,6 +6,7 @@
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/round.h"
 #include "transport/hub/cursor/send.h"
+#include "transport/hub/log/expiry.h"
 
 enum {
     STRETCH_MAX = 4096,       /* messages of a log that one cursor reads for a batch */
@@ -62,6 +63,7 @@ static uint32_t send_early_batch(struct round *r, uint32_t max)
     uint32_t spent = 1;
     for (; r->at < b->count && spent <= max && sub_has_room(r->sub, b->msgs[r->at]); r->at++) {
         struct hub_encoded encoded = {0};
+        if (!sub_wants(r->sub, b->msgs[r->at])) continue;
         spent += send_early(r->sub, b->msgs[r->at], &encoded);
         hub_encoded_deinit(&encoded);
     }
@@ -77,7 +79,7 @@ static uint32_t send_batch(struct round *r, uint32_t max)
     struct pages *b = r->pager.pages;
     uint32_t spent = 1;
     for (; r->at < b->count && spent <= max && sub_has_room(sub, b->msgs[r->at]); r->at++) {
-        if (hub_namespace_hides(sub->channel->ns, b->msgs[r->at])) continue;
+        if (!sub_wants(sub, b->msgs[r->at])) continue;
         if (b->msgs[r->at]->prev_seq > sub->seq)
             counter_add(&sub->owner->hub->counters, COUNTER_CONFLATED, 1);
         spent +=
@@ -230,8 +232,7 @@ void batch_collect(struct hub *h, struct hub_channel *c, struct store_msg *m)
     struct conflate_held *held = conflate_held(&h->conflation, c);
     struct hub_encoded encoded = {0};
     collector_add(h, &held->collector, m);
-    if (!batch_note_busy(h, c, m) || hub_namespace_hides(c->ns, m) || !add_early(h, held, m))
-        return;
+    if (!batch_note_busy(h, c, m) || hub_hides(h, c->ns, m) || !add_early(h, held, m)) return;
     collector_leave_out(h, held->collector, m);
     DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
         struct session *s = sub->owner;

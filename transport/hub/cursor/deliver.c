@@ -9,6 +9,7 @@
 #include "transport/hub/cursor/coalesce.h"
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/send.h"
+#include "transport/hub/log/expiry.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 
@@ -262,18 +263,22 @@ static bool moves_cursor(const struct store_msg *m)
     return m->seq != 0 && !log_is_hole(m);
 }
 
+static bool fits_in_run(const struct hub *h, const struct store_msg *m)
+{
+    return moves_cursor(m) && !store_msg_deletes(m) && !hub_msg_has_expired(h, m);
+}
+
 /* How many of @msgs form a run, see sub_offer_run(); 1: the first stands alone. */
-static uint32_t run_length(struct store_msg *const *msgs, uint32_t count)
+static uint32_t run_length(const struct hub *h, struct store_msg *const *msgs, uint32_t count)
 {
     size_t bytes = store_msg_payload_bytes(msgs[0]);
     uint32_t n = 1;
-    if (!moves_cursor(msgs[0]) || store_msg_deletes(msgs[0])) return 1;
+    if (!fits_in_run(h, msgs[0])) return 1;
     for (; n < count && n < RUN_MAX; n++) {
         const struct store_msg *m = msgs[n], *before = msgs[n - 1];
         bytes += store_msg_payload_bytes(m);
-        if (bytes > RUN_BYTES_MAX || !moves_cursor(m) || store_msg_deletes(m) ||
-            m->epoch != before->epoch || m->prev_seq != before->seq ||
-            !dun_slice_eq(channel_of(m), channel_of(before)))
+        if (bytes > RUN_BYTES_MAX || !fits_in_run(h, m) || m->epoch != before->epoch ||
+            m->prev_seq != before->seq || !dun_slice_eq(channel_of(m), channel_of(before)))
             break;
     }
     return n;
@@ -317,7 +322,7 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
         return 1;
     }
     if (timed) (void)batch_note_busy(h, c, msgs[0]);
-    uint32_t n = timed || c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(msgs, count);
+    uint32_t n = timed || c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(h, msgs, count);
     offer_to_all(h, c, msgs, n);
     return n;
 }

@@ -17,6 +17,7 @@
 #include "transport/hub/conn/large.h"
 #include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/holds.h"
+#include "transport/hub/cursor/send.h"
 #include "transport/hub/cursor/subscribe.h"
 #include "transport/hub/log/log.h"
 
@@ -110,23 +111,27 @@ static uint32_t reply_newest_depth(const struct sub *sub)
     return sub->channel->log.source->sparse ? HUB_PUMP_MAX : 1;
 }
 
-static uint64_t newest_of(const struct sub *sub, const struct store_position *pos,
+static uint64_t newest_of(const struct subscribe *sb, const struct store_position *pos,
                           struct store_msg *const *msgs, uint32_t count)
 {
+    const struct sub *sub = sb->sub;
     while (count > 0) {
         struct store_msg *m = msgs[--count];
         if (sub->extra->filter != NULL)
             session_charge(sub->owner, sub->extra->filter->len + m->tags_len);
         if (m->seq < pos->first_seq || log_is_hole(m)) continue;
+        if (!sb->asked.recover && sub_skips_first(sub, m)) return m->seq + 1;
         if (store_msg_deletes(m) || sub_wants(sub, m)) return m->seq;
     }
     return 0;
 }
 
-/* Returns the seq of the newest message that the client would get, or 0 if it finds none. */
-static uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
+/* Returns the seq of the newest message that the client would get, or 0 if it finds none. If a new
+ * client is spared a deletion, that is the seq after it. */
+static uint64_t reply_newest(const struct subscribe *sb, const struct log_query *q,
                              const struct store_position *pos)
 {
+    const struct sub *sub = sb->sub;
     const struct log_source *source = sub->channel->log.source;
     struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX];
     struct log_range range = {.epoch = pos->epoch,
@@ -134,10 +139,10 @@ static uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
                               .count_max = reply_newest_depth(sub),
                               .newest = true};
     uint32_t count = source->ops->read(source, q, &range, msgs);
-    uint64_t seq = newest_of(sub, pos, msgs, count);
+    uint64_t seq = newest_of(sb, pos, msgs, count);
     while (count > 0)
         store_msg_unref(msgs[--count]);
-    return seq == 0 && q->page != NULL ? newest_of(sub, pos, q->page->msgs, q->page->count) : seq;
+    return seq == 0 && q->page != NULL ? newest_of(sb, pos, q->page->msgs, q->page->count) : seq;
 }
 
 /* ---- the position ---- */
@@ -196,7 +201,7 @@ static enum subscribe_step reply_newest_only(struct attempt *a)
                    (a->span.loss == LOG_OTHER_EPOCH || a->span.loss == LOG_UNKNOWN_POSITION);
     if (doubted && may_have_moved(a) && a->span.pos.cached && a->sb->epoch_verdict == EPOCH_UNASKED)
         return STEP_ASK;
-    uint64_t newest = reply_newest(a->sb->sub, &a->query, &a->span.pos);
+    uint64_t newest = reply_newest(a->sb, &a->query, &a->span.pos);
     bool placed = a->st.recovered || a->st.gap.reason == HUB_GAP_UNREADABLE;
     if (newest == 0) return a->span.pos.partial && !placed ? STEP_PAGE : STEP_REPLY;
     if (placed && newest <= a->query.seq) return STEP_REPLY;
@@ -276,7 +281,7 @@ static enum subscribe_step begin_at_end(struct attempt *a, const struct log_page
         pos->seq = opened->position.seq;
     a->st.from = a->st.top = log_end(pos);
     if (!latest || !c->history) return STEP_REPLY;
-    uint64_t newest = reply_newest(a->sb->sub, &a->query, pos);
+    uint64_t newest = reply_newest(a->sb, &a->query, pos);
     if (newest != 0) a->st.from = newest - 1;
     return newest == 0 && pos->partial ? STEP_PAGE : STEP_REPLY;
 }

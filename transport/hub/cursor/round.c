@@ -9,6 +9,7 @@
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/send.h"
+#include "transport/hub/log/expiry.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/log/wait.h"
 
@@ -264,6 +265,7 @@ static struct store_msg *copy_for_client(const struct round *r, const struct sto
 static bool is_wanted(const struct round *r, const struct store_msg *m)
 {
     if (r->sub->extra->filter == NULL) return sub_wants(r->sub, m);
+    if (r->kind == LOG_ROUND_VALUES && sub_skips_first(r->sub, m)) return false;
     struct store_msg *copy = copy_for_client(r, m, r->kind == LOG_ROUND_VALUES);
     bool wanted = sub_wants(r->sub, copy);
     store_msg_unref(copy);
@@ -417,6 +419,36 @@ static void narrow_socket(struct round *r, bool narrow)
     s->hub->ops.limit_unsent(s, narrow ? CONFLATE_UNSENT_MAX : 0);
 }
 
+/* Returns a deletion in the place of the value @m, with one reference. */
+static struct store_msg *deletion_of(const struct store_msg *m)
+{
+    struct store_payload payload = {.data = dun_slice_str(STORE_DELETION_DATA),
+                                    .tags = dun_slice_str(STORE_DELETION_TAGS)};
+    struct store_msg *deletion = store_msg_create(store_msg_origin(m), payload, NULL);
+    deletion->seq = m->seq;
+    deletion->epoch = m->epoch;
+    deletion->time_ms = m->time_ms;
+    return deletion;
+}
+
+/* The held message may expire while it waits for a slow client. Only the last message of a first round
+ * cannot just be left out, because it brings the position. Returns false if nothing can take its place. */
+static bool drop_expired(struct round *r, bool is_last)
+{
+    const struct store_msg *m = r->pager.held;
+    if (m == NULL || !hub_msg_has_expired(r->sub->owner->hub, m) || sub_wants(r->sub, m))
+        return true;
+    bool is_value = (store_envelope_read(store_msg_tags(m)).flags & STORE_ENVELOPE_RETAIN) != 0;
+    bool needs_position = is_last && r->is_first;
+    if (needs_position && !(is_value && r->sub->channel->ns->store.announce_deletions))
+        return false;
+    struct store_msg *deletion = needs_position ? deletion_of(m) : NULL;
+    replace(&r->pager.held, deletion);
+    store_msg_unref(deletion);
+    r->holds_value = false;
+    return true;
+}
+
 /* Sends r->pager.held with the offset @seq, or with none. Returns as sub_send(). */
 static uint32_t send_held(struct round *r, uint64_t seq)
 {
@@ -479,6 +511,10 @@ static uint32_t send_round(struct round *r, uint32_t max)
             /* By the next turn, the pages of other cursors may have pushed this one out. */
             next = peek(r);
             if (next == NULL && r->more) break;
+        }
+        if (!drop_expired(r, next == NULL)) {
+            sub_interrupt(r->sub, HUB_GAP_EXPIRED);
+            break;
         }
         if (r->pager.held != NULL && !sub_has_room(r->sub, r->pager.held)) break;
         if (r->pager.held != NULL) spent += send_held(r, next == NULL ? last_offset(r) : 0);

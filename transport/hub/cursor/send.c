@@ -7,6 +7,7 @@
 #include "transport/hub/conn/large.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/shown.h"
+#include "transport/hub/log/expiry.h"
 #include "transport/hub/log/log.h"
 
 enum {
@@ -168,18 +169,22 @@ const struct hub_encoding *sub_encoding(const struct sub *sub)
     return sub->extra->encoding != NULL ? sub->extra->encoding : sub->owner->encoding;
 }
 
-/* A Kafka tombstone has this tag first, and then those of its headers (transport/kafka/value.h). */
 static bool is_announced_deletion(const struct hub_namespace *ns, const struct store_msg *m)
 {
     if (!ns->store.announce_deletions) return false;
-    if (!hub_source_feeds(ns->source)) return store_msg_deletes(m);
-    return dun_slice_is(m->data, STORE_DELETION_DATA) &&
-           dun_slice_starts(store_msg_tags(m), "{\"deleted\":\"true\"");
+    return hub_source_feeds(ns->source) ? store_msg_reads_as_deletion(m) : store_msg_deletes(m);
+}
+
+bool sub_skips_first(const struct sub *sub, const struct store_msg *m)
+{
+    if (!sub->recoverable) return false;
+    if (!hub_source_feeds(sub->channel->ns->source)) return store_msg_deletes(m);
+    return sub->extra->filter != NULL && store_msg_reads_as_deletion(m);
 }
 
 bool send_passes_filter(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about)
 {
-    if (hub_namespace_hides(sub->channel->ns, m) && !sub->deletions) return false;
+    if (!sub->deletions && hub_hides(sub->owner->hub, sub->channel->ns, m)) return false;
     if (sub->extra->filter == NULL || is_announced_deletion(sub->channel->ns, m))
         return true; /* it lacks the value's tags */
     if (!about->has_tags) filter_tags_init(&about->tags, shown_tags(m, &about->tags_text));

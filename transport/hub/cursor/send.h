@@ -31,6 +31,10 @@ uint32_t send_room(const struct sub *sub);
 /* If one of these returns false, the cursor waits: for a confirmation (flow.h), or for sub_wake(). */
 bool send_window_admits(const struct sub *sub, const struct store_msg *m);
 bool send_protocol_admits(struct sub *sub, const struct store_msg *m);
+/* Returns true if @m is a deletion, which the new subscriber @sub has no use for in place of a value.
+ * One that cannot resume may be a returning client that still has the value. A Kafka tombstone is a
+ * record, so only a subscriber with a filter is spared it. */
+bool sub_skips_first(const struct sub *sub, const struct store_msg *m);
 /* Returns true if @m passes the filter of @sub. @about keeps the parsed tags for other subscribers. */
 bool send_passes_filter(const struct sub *sub, const struct store_msg *m,
                         struct hub_encoded *about);

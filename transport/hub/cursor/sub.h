@@ -46,7 +46,7 @@ struct sub_options {
     bool listed, announced, joins;
     /* Only its namespace's options or lists grant it, or its joins, so a reload can take that away. */
     bool by_options, joins_by_options;
-    bool deletions;    /* it gets them even without announce_deletions */
+    bool deletions; /* its protocol gets every deletion and expired message, and skips for itself */
     uint32_t issued_s; /* see access_issued_s() */
     uint64_t expires_s;
     struct dun_slice chan_info, data;

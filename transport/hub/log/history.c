@@ -11,8 +11,9 @@
  * (4) If part of the reply is not in memory, all pages are fetched from the edge's voter.
  * (5) In a tree, a last value may have left the log, and newer messages too. No cursor may read it
  *     there, so it is fetched apart, and becomes the reply's oldest message.
- * (6) A feed's seqs skip, so a client cannot see what a reply lacks. Messages that were evicted for
- *     lack of memory are fetched from the feed afterwards, and any other loss sets `gap`.
+ * (6) `gap` is set if the log lacks messages after `since`, or after a tree's last value in the reply.
+ *     A feed's messages that were evicted for lack of memory are fetched from the feed afterwards,
+ *     and it is a gap too if that fails.
  * (7) A forward search that ends without a message is an error, which has no position to go on
  *     from. So the hub remembers how far it came, and a retry begins there. */
 #include "transport/hub/log/history.h"
@@ -20,6 +21,7 @@
 #include "base/alloc.h"
 #include "store/pattern.h"
 #include "transport/hub/log/epoch.h"
+#include "transport/hub/log/expiry.h"
 #include "transport/hub/log/log.h"
 
 enum {
@@ -42,13 +44,14 @@ struct reading {
 
     bool started; /* the first page has arrived, so the fields below are valid */
     struct history got;
-    uint64_t at;   /* the next page begins after this seq; in reverse, it ends with this seq */
-    uint64_t gone; /* the log lacks the requested messages up to this seq */
-    uint64_t left; /* how many more messages the reply may take */
-    bool capped;   /* `max` allows fewer messages than requested, so a full reply sets got.more */
-    size_t bytes;  /* the size of the reply so far */
-    uint32_t cap;  /* the capacity of got.msgs */
-    bool evicted;  /* the message at `gone` has left the log for lack of memory */
+    uint64_t at;     /* the next page begins after this seq; in reverse, it ends with this seq */
+    uint64_t gone;   /* the log lacks the requested messages up to this seq */
+    uint64_t left;   /* how many more messages the reply may take */
+    uint32_t passed; /* how many messages were read that the client does not see */
+    bool capped;     /* `max` allows fewer messages than requested, so a full reply sets got.more */
+    size_t bytes;    /* the size of the reply so far */
+    uint32_t cap;    /* the capacity of got.msgs */
+    bool evicted;    /* the message at `gone` has left the log for lack of memory */
     struct {
         uint64_t after; /* the next step begins after this seq */
         uint64_t until_ms;
@@ -170,15 +173,16 @@ static uint32_t cut_reply(struct reading *r)
 static bool is_shown(const struct reading *r, const struct store_msg *m)
 {
     return !log_is_hole(m) &&
-           !(store_msg_deletes(m) && hub_namespace_hides(hub_ns(r->s->hub, r->q.channel), m));
+           (m->tags_len == 0 || !hub_hides(r->s->hub, hub_ns(r->s->hub, r->q.channel), m));
 }
 
 /* Consumes the caller's reference to @m. Returns false if @m does not fit into the reply. */
 static bool take_message(struct reading *r, struct store_msg *m)
 {
     struct history *o = &r->got;
-    /* The placeholder of an undeliverable message is skipped, and no gap is reported. */
+    /* Such a message is skipped, and no gap is reported. */
     if (!is_shown(r, m)) {
+        r->passed++;
         r->at = r->q.reverse ? m->seq - 1 : m->seq;
         store_msg_unref(m);
         return true;
@@ -218,7 +222,8 @@ static struct log_range next_range(const struct reading *r, uint32_t count_max)
 {
     const struct history_query *q = &r->q;
     size_t room = bytes_max_of(q) - r->bytes;
-    uint64_t count = r->started ? r->left : limit_of(r);
+    /* Otherwise a small limit would cost an edge one request for each expired message. */
+    uint64_t count = r->started ? r->left + r->passed : limit_of(r);
     struct log_range range = {.last = UINT64_MAX,
                               .count_max = count < count_max ? (uint32_t)count : count_max,
                               .bytes_max =
@@ -401,11 +406,22 @@ static void finish_with_refill(struct reading *r)
 
 static void try_reading(struct waiter *w, bool synced, const struct log_page *page);
 
+/* Returns true if the channel may have had a message after `since` of a forward request, up to @seq. */
+static bool follows_since(const struct reading *r, uint64_t seq)
+{
+    uint64_t before_all = pattern_in_tree(r->q.channel) ? TREE_FIRST_SEQ : 0;
+    return r->q.has_since && !r->q.reverse && seq > r->q.since_seq && seq > before_all;
+}
+
 static void add_value(struct reading *r, struct store_msg *value)
 {
     struct history *o = &r->got;
+    bool precedes_hole = value->seq < r->gone;
+    if (!precedes_hole) o->gap = follows_since(r, value->prev_seq);
+    if (!is_shown(r, value)) return;
     insert_message(r, r->q.reverse ? o->count : 0, store_msg_ref(value));
-    cut_reply(r);
+    bool is_cut = cut_reply(r) != 0 && r->q.reverse;
+    o->gap = o->gap || (precedes_hole && !is_cut);
 }
 
 static void on_value(struct waiter *w, bool ok, const struct log_page *page)
@@ -443,6 +459,7 @@ static void finish_with_older(struct reading *r, dun_err e)
         finish_with_refill(r);
         return;
     }
+    r->got.gap = lacks && follows_since(r, r->gone);
     if (lacks && pattern_in_tree(q->channel)) {
         r->waiter.done = on_value;
         e = hub_log_fetch(r->s->hub, r->s, &r->waiter, &r->log, q->channel, &range);

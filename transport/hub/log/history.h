@@ -20,7 +20,7 @@ struct history {
     uint32_t count;
     uint64_t epoch, top;
     bool more; /* it ends before all that was asked for: ask again from its last message */
-    bool gap;  /* in a feed: requested messages that are older than these may be missing */
+    bool gap;  /* messages may be missing; see (6) of history.c */
 };
 
 /* DUN_OK: @got is the answer, borrowed. Errors: DUN_E_GONE the position is of another epoch;

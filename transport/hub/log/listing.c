@@ -2,6 +2,7 @@
 #include "transport/hub/log/listing.h"
 
 #include "base/alloc.h"
+#include "transport/hub/log/expiry.h"
 #include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 
@@ -59,7 +60,7 @@ static bool take_group(struct listing *l, const struct log_page *part)
         struct store_msg *m = part->msgs[i];
         uint32_t bytes = (uint32_t)store_msg_payload_bytes(m);
         continue_after(l, m->epoch, store_msg_origin(m));
-        if (log_is_hole(m)) continue;
+        if (log_is_hole(m) || hub_msg_has_expired(l->s->hub, m)) continue;
         l->page.msgs[l->page.count++] = store_msg_ref(m);
         rest->count_max--;
         rest->bytes_max -= bytes < rest->bytes_max ? bytes : rest->bytes_max;

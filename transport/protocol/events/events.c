@@ -129,9 +129,12 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
                           struct dun_buf *out)
 {
     const struct store_msg *shown = shown_message(m, true);
+    enum events_form form = (enum events_form)(by - encodings);
     (void)before;
-    write_shown((enum events_form)(by - encodings), store_msg_origin(m), shown, epoch, history,
-                out);
+    /* This form has no tags. The message follows all the same, for a page that reads only those. */
+    if (form == EVENTS_ONE && store_msg_reads_as_deletion(m))
+        sse_write_event(out, none, dun_slice_str("deleted"), dun_slice_str("{}"));
+    write_shown(form, store_msg_origin(m), shown, epoch, history, out);
     shown_release(m, shown);
 }
 

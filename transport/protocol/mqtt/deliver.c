@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/deliver.c: see the header. */
 #include "transport/protocol/mqtt/deliver.h"
 
+#include "transport/hub/log/expiry.h"
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/permit.h"
@@ -125,7 +126,7 @@ void mqtt_report_gap(const struct mqtt_conn *c, struct mqtt_sub *ms, enum hub_ga
                             "raise history_size, history_ttl or store.max_memory";
     if (reason != HUB_GAP_EPOCH_CHANGED && has_backlog(ms))
         why = "messages were dropped before this session got them; raise store.max_memory or "
-              "history_ttl, or remove history_size";
+              "history_ttl";
     ms->gap = (uint8_t)reason;
     counter_add(&c->session->hub->counters, COUNTER_LOST + reason, 1);
     mqtt_log(c, "mqtt_gap", mqtt_sub_filter(ms), (struct mqtt_problem){.why = why});
@@ -139,16 +140,12 @@ void mqtt_passed(struct sub *cursor, const struct sub_gap *gap)
     mqtt_report_gap(mqtt_conn(sub_session(cursor)), ms, gap->reason);
 }
 
-/* Returns false if @m has expired. Otherwise sets what is left of its lifetime. This peer's wall clock
- * may be wrong, so the message ages by the clock that has stamped it. */
+/* Returns false if @m has expired. Otherwise sets what is left of its lifetime. */
 static bool take_waiting_time(const struct hub *h, const struct store_msg *m, uint32_t *expiry_s)
 {
-    uint32_t group = store_group_of(store_msg_origin(m), h->options->group_count);
-    uint64_t now_ms = h->ops.clock != NULL ? h->ops.clock(h->ops.ctx, group, h->now_ms) : 0;
-    uint64_t waited_s = now_ms > m->time_ms ? (now_ms - m->time_ms) / 1000 : 0;
-    if (waited_s != 0 && waited_s >= *expiry_s) return false;
-    *expiry_s -= (uint32_t)waited_s;
-    return true;
+    uint64_t waited_s = hub_msg_age_ms(h, m) / 1000;
+    *expiry_s -= waited_s < *expiry_s ? (uint32_t)waited_s : *expiry_s;
+    return !hub_msg_has_expired(h, m);
 }
 
 static bool is_deliverable(const struct mqtt_conn *c, const struct mqtt_stored *stored,
@@ -207,7 +204,8 @@ const struct hub_encoding *mqtt_begin_message(struct sub *cursor, const struct s
     d.has_expiry = message->has_expiry;
     d.expiry_s = message->expiry_s;
     d.gap = ms->gap != HUB_GAP_NONE ? hub_gap_text(ms->gap) : NULL;
-    if (is_hidden(c, ms, m)) return NULL;
+    /* As at other brokers, a retained message expires without a message to its subscribers. */
+    if (is_hidden(c, ms, m) || store_msg_is_lapse(m)) return NULL;
     if ((ms->options & MQTT_OPTION_NO_LOCAL) != 0 && stored.publisher == c->publisher) return NULL;
     if (d.has_expiry && !take_waiting_time(c->session->hub, m, &d.expiry_s)) return NULL;
     if (!is_deliverable(c, &stored, &d)) return NULL;

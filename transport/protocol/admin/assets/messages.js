@@ -125,12 +125,16 @@ export async function showHistory(since = undefined) {
   older = undefined;
   try {
     if (may('history')) {
-      const { publications = [], epoch, more } = await call('history', { channel, limit: PAGE, reverse: true, since });
+      const { publications = [], epoch, more, gap } = await call('history', { channel, limit: PAGE, reverse: true, since });
       if (asked !== channel) return;
       const last = publications.at(-1)?.offset;
       if ((more || publications.length === PAGE) && last > 1) older = { offset: last, epoch };
       const none = el('p.empty', {}, since ? 'The history has no older messages.' : 'The history is empty.');
-      body = publications.length > 0 ? messageList(publications.map(fromHistory), 'History') : none;
+      /** @type {Message[]} */
+      const messages = publications.map(fromHistory);
+      // In a tree, the hole follows the last value, which is the oldest message. In Kafka it precedes them all.
+      if (gap) messages.splice(channel.startsWith('@') ? -1 : messages.length, 0, { note: ENDS.gap });
+      body = messages.length > 0 ? messageList(messages, 'History') : none;
     }
   } catch (error) {
     if (asked !== channel) return;
