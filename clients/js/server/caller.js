@@ -1,16 +1,15 @@
 // Takes a call from peer to peer, until it has an outcome or its time is up.
 import { Buffer } from 'node:buffer';
+import { clearInterval, setInterval } from 'node:timers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { prepare, prepareBatch, split } from './commands.js';
 import { ApiError, checkNames, combine } from './error.js';
-import { Group } from './group.js';
+import { Group, RETRY_MS_MAX } from './group.js';
 import { PROBE_MS, within } from './peer.js';
 import { Peers } from './peers.js';
 import { Queue } from './queue.js';
 import { Slots } from './slots.js';
 
-// The peers remember an idempotency key for at least 30 s, and work on a publish for up to 5 s.
-const TIMEOUT_MS_MAX = 25_000;
 const TIMEOUT_MS = 20_000;
 const STUCK_MS = 7000;
 const STUCK_MS_PER_ITEM = 20;
@@ -41,13 +40,13 @@ export class Caller {
     checkNames('option of createApi', options, ['apiKey', 'timeout', 'tls']);
     const { apiKey, timeout = TIMEOUT_MS, tls } = options;
     if (tls) checkNames('option of tls', tls, ['ca', 'cert', 'key', 'pfx', 'passphrase']);
-    if (typeof timeout !== 'number' || !(timeout >= 100 && timeout <= TIMEOUT_MS_MAX))
-      throw new RangeError(`timeout must be 100 to ${TIMEOUT_MS_MAX} ms; a later retry could publish twice`);
+    if (typeof timeout !== 'number' || !(timeout >= 100 && timeout <= RETRY_MS_MAX))
+      throw new RangeError(`timeout must be 100 to ${RETRY_MS_MAX} ms; a later retry could publish twice`);
     const key = String(apiKey ?? '').trim();
     if (/\p{Cc}/u.test(key)) throw new TypeError('apiKey must be one line of text');
     if (key) this.#headers['x-api-key'] = Buffer.from(key).toString('latin1');
     this.#timeout = timeout;
-    this.#queue = new Queue((step, release) => this.#runStep(step, release), timeout);
+    this.#queue = new Queue((step, release) => this.#runStep(step, release));
     this.#peers = new Peers(servers, tls);
   }
 
@@ -94,23 +93,26 @@ export class Caller {
       if (step.items.length === 0) return;
       const pause = Math.min(PAUSE_MS * 2 ** round, PAUSE_MS_MAX) * (0.5 + Math.random() / 2);
       release(pause + PAUSE_MS);
-      if (step.items.length > 0) await sleep(pause);
+      if (step.items.length > 0) await sleep(pause, undefined, { ref: false });
     }
   }
 
   /** @param {Command[][]} parts @param {boolean} pipeline */
   async #runGroups(parts, pipeline = false) {
-    const deadline = performance.now() + this.#timeout;
-    const groups = parts.map((commands) => new Group(commands, deadline, pipeline));
+    const began = performance.now();
+    const groups = parts.map((commands) => new Group(commands, began, this.#timeout, pipeline));
+    const expire = () => groups.forEach((group) => this.#queue.expire(group));
     for (const group of groups) this.#queue.reserve(group);
-    let ended = false;
+    // Only this timer keeps the process alive, so a retry that outlasts its call does not.
+    const timer = setInterval(expire, this.#timeout);
     for (const group of groups) {
-      if (ended) group.deadline = 0;
       this.#queue.open(group);
-      if (ended) continue;
       await group.settled;
-      ended = group.endsBatch;
+      if (!group.endsBatch) continue;
+      expire();
+      break;
     }
+    clearInterval(timer);
     return groups.flatMap((group) => group.outcomes());
   }
 

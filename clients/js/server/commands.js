@@ -7,6 +7,7 @@ import { userId } from './token.js';
 
 const QUERIES = ['history', 'values', 'presence', 'presence_stats', 'channels', 'connections', 'info'];
 export const CONTROLS = ['subscribe', 'unsubscribe', 'disconnect', 'refresh'];
+const REMOVALS = ['history_remove', 'values_remove'];
 export const REPEATABLE = ['publish', 'broadcast', ...QUERIES, ...CONTROLS];
 const GROUPED = REPEATABLE.filter((method) => method !== 'broadcast' && method !== 'refresh');
 const MESSAGE_FIELDS = ['data', 'b64data', 'tags', 'idempotency_key', 'version', 'version_epoch', 'skip_history', 'retain'];
@@ -53,6 +54,11 @@ export function prepare(method, given) {
   return { method, json: JSON.stringify(rest), channels: [...channels], key };
 }
 
+/** The writes to a channel keep their order. A removal by prefix or pattern names none. @param {Command} command */
+export function isOrdered({ method, channels }) {
+  return method === 'publish' || method === 'broadcast' || (REMOVALS.includes(method) && channels[0] !== undefined);
+}
+
 /** A control command says when it was called, so that a late attempt spares the user's next login. @param {Command} command */
 export function encodeAttempt({ json, called }) {
   if (!called) return json;
@@ -69,29 +75,21 @@ export function prepareBatch(commands) {
   });
 }
 
-/**
- * Splits a batch into requests. A peer continues a batch after a failed command, so the retry of that command runs
- * after the others. Commands therefore share a request only if their order does not matter to any channel.
- * @param {Command[]} commands
- */
+/** Splits a batch into groups of one method, each of which fits into a request. @param {Command[]} commands */
 export function split(commands) {
   /** @type {Command[][]} */
   const groups = [];
-  const channels = new Set();
   let bytes = 0;
   for (const command of commands) {
-    const { method, channels: [channel] } = command;
     const last = groups.at(-1) ?? [];
     const size = Buffer.byteLength(command.json);
-    const independent = last[0]?.method === method && GROUPED.includes(method) && !(method === 'publish' && channels.has(channel));
-    if (independent && last.length < GROUP_COMMANDS_MAX && bytes + size <= GROUP_BYTES_MAX) {
+    const isAlike = last[0]?.method === command.method && GROUPED.includes(command.method);
+    if (isAlike && last.length < GROUP_COMMANDS_MAX && bytes + size <= GROUP_BYTES_MAX) {
       last.push(command);
     } else {
       groups.push([command]);
-      channels.clear();
       bytes = 0;
     }
-    channels.add(channel);
     bytes += size;
   }
   return groups;

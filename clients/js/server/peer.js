@@ -4,6 +4,7 @@ import { Buffer } from 'node:buffer';
 import http from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';
+import { clearTimeout, setTimeout } from 'node:timers';
 
 export const PROBE_MS = 1000;
 const IDLE_MS = 30_000; // This is below the idle timeouts of the usual proxies and NAT gateways.
@@ -59,9 +60,10 @@ export class Peer {
       finish({ reason, sent, untrusted: !sent && Boolean(socket?.authorizationError) });
       request.destroy();
     };
-    const timer = setTimeout(abort, Math.max(ms, 1), 'no reply in time');
+    const timer = setTimeout(abort, Math.max(ms, 1), 'no reply in time').unref();
     request.on('error', (error) => abort(describe(error)));
     request.on('socket', (socket) => {
+      socket.unref();
       if (socket.connecting) socket.once(this.#module === https ? 'secureConnect' : 'connect', () => (sent = true));
       else sent = true;
     });
@@ -127,7 +129,7 @@ export class Peer {
 /** Gives undefined after `ms`. @template T @param {number} ms @param {Promise<T>} promise @returns {Promise<T | undefined>} */
 export function within(ms, promise) {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(resolve, Math.max(ms, 1), undefined);
+    const timer = setTimeout(resolve, Math.max(ms, 1), undefined).unref();
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }

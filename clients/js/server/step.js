@@ -1,6 +1,7 @@
 // One request through all its attempts: what to send, and what a reply means for each item. It does no I/O.
 import { Buffer } from 'node:buffer';
 import { CONTROLS, REPEATABLE, encodeAttempt } from './commands.js';
+import { deadlineOf, staysInLane } from './group.js';
 
 const UNAVAILABLE = 100;
 const DENIED = 103;
@@ -58,7 +59,6 @@ function encode({ command, channel }) {
 }
 
 export class Step {
-  began = performance.now();
   attempts = 0;
   bytes = 0; // This is the size of the last request.
   /** What the attempts have shown about shared batches. @type {'work' | 'fail' | 'are blocked' | 'are too large' | undefined} */
@@ -70,47 +70,31 @@ export class Step {
   #returned = new Set();
   #method;
   #shared;
-  #pipeline;
-  #steady;
 
-  /**
-   * @param {Item[]} items These belong to one group, or are all shared.
-   * @param {Set<string | undefined>} steady The channels whose long bursts have had no failure lately.
-   */
-  constructor(items, steady) {
+  /** @param {Item[]} items These belong to one group, or are all shared. */
+  constructor(items) {
     const [{ group, shared = false }] = items;
     this.items = items;
     this.#shared = shared;
-    this.#steady = steady;
-    this.#pipeline = shared || group.pipeline;
     this.path = this.#method = shared ? 'publish' : group.method;
     this.repeatable = REPEATABLE.includes(this.#method);
   }
 
   /** The time until the first deadline. */
   left() {
-    return this.items.reduce((first, { group }) => Math.min(first, group.deadline), Infinity) - performance.now();
-  }
-
-  /**
-   * A peer that does not halt lets a publish overtake one that it refuses, which then has to fail. So a channel's
-   * publishes overlap there only while its burst is steady, and would otherwise take too long. @param {Target} peer
-   */
-  #choose(peer) {
-    if (!this.#shared || peer.halts) return this.items;
-    const firsts = new Set(firstOfEachChannel(this.items));
-    return this.items.filter((item) => firsts.has(item) || (this.attempts === 0 && this.#steady.has(item.channel)));
+    return this.items.reduce((first, item) => Math.min(first, deadlineOf(item)), Infinity) - performance.now();
   }
 
   /** Sets `path`, and gives the body. @param {Target} peer */
   request(peer) {
-    const items = (this.#sent = this.#choose(peer));
+    // A peer that does not halt would let a publish overtake one that it refuses.
+    const items = (this.#sent = this.#shared && !peer.halts ? firstOfEachChannel(this.items) : this.items);
     this.attempts++;
     this.path = this.#method !== 'broadcast' && this.items.length > 1 ? 'batch' : this.#method;
     if (this.path === 'broadcast') return `{"channels":${JSON.stringify(items.map(({ channel }) => channel))},${items[0].command.json.slice(1)}`;
     if (this.path !== 'batch') return encode(items[0]);
     const commands = items.map((item) => `{"${this.#method}":${encode(item)}}`);
-    const body = `{"pipeline":${this.#pipeline},${this.#shared ? '"halt":true,' : ''}"commands":[${commands}]}`;
+    const body = `{${this.#shared ? '"pipeline":true,"halt":true,' : ''}"commands":[${commands}]}`;
     this.bytes = Buffer.byteLength(body);
     return body;
   }
@@ -191,7 +175,7 @@ export class Step {
     const published = new Set();
     for (const item of [...this.items].reverse()) {
       if (item.result) published.add(item.channel);
-      // Kafka or an older peer can take a publish after an earlier one has failed, whose retry would break the order.
+      // Kafka can take a publish after an earlier one has failed, whose retry would break the order.
       else if (published.has(item.channel) && failed.has(item) && !(halts && item.unknown)) item.open = false;
     }
     const open = this.items.filter((item) => item.open);
@@ -199,13 +183,14 @@ export class Step {
     for (const item of open) if (!kept.has(item)) this.#returned.add(item);
   }
 
-  /** Removes the items that need no attempt here, or have less time than `marginMs`. @param {number} marginMs */
+  /** An item is `due` for its call if it needs no attempt, or has less time than `marginMs`.
+   *  Removes the items that have ended, and those that return to the queue. @param {number} marginMs */
   release(marginMs) {
-    const now = performance.now();
-    const ends = (/** @type {Item} */ item) => !item.open || item.group.deadline - now <= marginMs;
-    const ended = this.items.filter(ends);
-    const returned = this.items.filter((item) => !ends(item) && this.#returned.has(item));
-    this.items = this.items.filter((item) => !ends(item) && !this.#returned.has(item));
-    return { ended, returned };
+    const limit = performance.now() + marginMs;
+    const due = this.items.filter((item) => !item.open || item.group.deadline <= limit);
+    const ended = new Set(due.filter((item) => !staysInLane(item, marginMs)));
+    const returned = this.items.filter((item) => !ended.has(item) && this.#returned.has(item));
+    this.items = this.items.filter((item) => !ended.has(item) && !this.#returned.has(item));
+    return { due, ended, returned };
   }
 }

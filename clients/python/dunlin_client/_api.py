@@ -21,11 +21,13 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: _forks.append(None))
 
 
-def plan(method: str, fields: Mapping[str, Any], deadline: float) -> list[Group]:
+def plan(method: str, fields: Mapping[str, Any], timeout: float) -> list[Group]:
+    began = monotonic()
     if method != "batch":
-        return [Group([prepare(method, fields)], deadline)]
+        return [Group([prepare(method, fields)], began, timeout)]
     check_names(method, fields, ["commands", "pipeline"])
-    return [Group(part, deadline, bool(fields.get("pipeline"))) for part in split(prepare_batch(fields["commands"]))]
+    pipeline = bool(fields.get("pipeline"))
+    return [Group(part, began, timeout, pipeline) for part in split(prepare_batch(fields["commands"]))]
 
 
 def conclude(method: str, groups: list[Group]) -> object:
@@ -64,7 +66,7 @@ class Client:
         """Each process has its own caller. The id is needed because uWSGI forks without running Python's hooks."""
         process = os.getpid(), len(_forks)
         caller = self._callers.get(process) or self._callers.setdefault(process, Caller(self._settings))
-        return caller, plan(method, fields, monotonic() + self._settings.timeout)
+        return caller, plan(method, fields, self._settings.timeout)
 
 
 class Api(Client):
@@ -73,18 +75,18 @@ class Api(Client):
     def call(self, method: str, /, **fields: Any) -> Any:
         """Calls any method by its name in the HTTP API."""
         caller, groups = self._begin(method, fields)
-        for group in groups:
-            group.blocks = True
         try:
             for group in filter(lambda group: group.items, groups):
                 group.waiter = running = threading.Lock()
                 running.acquire()
                 caller.post(groups, [group])
-                running.acquire()
+                if not running.acquire(timeout=max(group.deadline - monotonic(), 0)):
+                    caller.expire(groups, [group])
+                    running.acquire()
                 if group.ends_batch:
                     break
         finally:
-            caller.abandon(groups)
+            caller.expire(groups, groups)
         return conclude(method, groups)
 
     def close(self) -> None:
@@ -154,15 +156,20 @@ class AsyncApi(Client):
 
     async def call(self, method: str, /, **fields: Any) -> Any:
         caller, groups = self._begin(method, fields)
+        loop = asyncio.get_running_loop()
         try:
             for group in filter(lambda group: group.items, groups):
-                group.waiter = settled = asyncio.get_running_loop().create_future()
-                caller.post_soon(groups, group, settled.get_loop())
-                await settled
+                group.waiter = settled = loop.create_future()
+                caller.post_soon(groups, group, loop)
+                timer = loop.call_later(group.deadline - monotonic(), caller.expire_soon, groups, group, loop)
+                try:
+                    await settled
+                finally:
+                    timer.cancel()
                 if group.ends_batch:
                     break
         finally:
-            caller.abandon(groups)
+            caller.expire(groups, groups)
         return conclude(method, groups)
 
     async def aclose(self) -> None:

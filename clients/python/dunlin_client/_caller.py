@@ -6,7 +6,6 @@ own, and refuse every query.
 """
 
 import asyncio
-import logging
 import math
 import random
 import re
@@ -19,15 +18,13 @@ from dataclasses import replace
 from functools import partial
 from time import monotonic
 
-from ._group import Failure, Group, wake
+from ._group import RETRY_S_MAX, Failure, Group, wake
 from ._peer import PROBE_S, Exchange, Peer
 from ._peers import Peers, parse_url
 from ._queue import HOLD_S, Queue
 from ._step import Step
 from ._threads import Pool, start_thread
 
-# The peers remember an idempotency key for at least 30 s, and work on a publish for up to 5 s.
-TIMEOUT_S_MAX = 25
 STUCK_S = 7
 STUCK_S_PER_ITEM = 0.02
 SLOW_BYTES_PER_S = 50_000
@@ -47,8 +44,8 @@ class Settings:
             raise TypeError("tls must be an SSLContext, such as ssl.create_default_context(cafile=PATH)")
         if tls and "http" in schemes:
             raise ValueError("with tls, every server needs https://")
-        if not 0.1 <= timeout <= TIMEOUT_S_MAX:
-            raise ValueError(f"timeout must be 0.1 to {TIMEOUT_S_MAX} s; a later retry could publish twice")
+        if not 0.1 <= timeout <= RETRY_S_MAX:
+            raise ValueError(f"timeout must be 0.1 to {RETRY_S_MAX} s; a later retry could publish twice")
         if not isinstance(key, str) or re.search(r"[\x00-\x1f\x7f]", key.strip()):
             raise ValueError("api_key must be one line of text")
         self.headers = b"content-type: application/json\r\nx-api-key: %b\r\n" % key.strip().encode()
@@ -64,8 +61,7 @@ class Caller:
         self._slots = threading.Semaphore(REQUESTS_MAX)
         self._pool = Pool()
         self._lock = threading.Lock()  # It guards the queue and its timer, and is never held during I/O.
-        self._queue = Queue(settings.timeout)
-        self._has_warned = False
+        self._queue = Queue()
         self._has_timer = False
         self._inbox: deque[tuple[list[Group], list[Group]]] = deque()
         self._due_loops: set[asyncio.AbstractEventLoop] = set()
@@ -86,23 +82,29 @@ class Caller:
         self._due_loops.discard(loop)
         start_thread(self._take_posts)
 
-    def abandon(self, call: list[Group]) -> None:
-        """An interrupted call stops retrying, and the rest of a batch gives up its places in the lanes."""
-        if rest := [group for group in call if group.unsettled]:
+    def expire(self, call: list[Group], groups: list[Group]) -> None:
+        """Some groups of a call are out of time or not wanted, so they give up their places in the lanes."""
+        if rest := [group for group in groups if group.unreported]:
             for group in rest:
-                group.abandoned = True
+                group.expired = True
             self.post(call, rest)
 
+    def expire_soon(self, call: list[Group], group: Group, loop: asyncio.AbstractEventLoop) -> None:
+        """The calls of a burst run out of time together, and then need only one thread."""
+        group.expired = True
+        self.post_soon(call, group, loop)
+
     def _take_posts(self) -> None:
+        ended = []
         with self._lock:
             while self._inbox:
                 call, opening = self._inbox.popleft()
                 for group in () if call[0].reserved else call:
                     self._queue.reserve(group)
                 for group in opening:
-                    if not group.opened:
-                        self._queue.open(group)
+                    ended += self._queue.open(group)
             steps, due = self._queue.take_steps()
+        wake(ended)
         self._start(steps[1:], due)
         if steps:
             self._pool.run(partial(self._run_step, steps[0]), here=True)
@@ -131,9 +133,6 @@ class Caller:
             steps, due = self._queue.take_steps()
         wake(ended)
         self._start(steps, due)
-        if self._queue.warning and not self._has_warned:
-            self._has_warned = True
-            logging.getLogger("dunlin_client").warning("%s", self._queue.warning)
 
     def _attempt(self, step: Step, peer: Peer, probe_s: float) -> Exchange:
         body = step.request(peer)

@@ -14,6 +14,7 @@ from .types import PublishFields
 
 QUERIES = {"history", "values", "presence", "presence_stats", "channels", "connections", "info"}
 CONTROLS = {"subscribe", "unsubscribe", "disconnect", "refresh"}
+REMOVALS = {"history_remove", "values_remove"}
 REPEATABLE = {"publish", "broadcast"} | QUERIES | CONTROLS
 GROUPED = REPEATABLE - {"broadcast", "refresh"}
 MESSAGE_FIELDS = ["data", "b64data", *PublishFields.__annotations__]
@@ -30,6 +31,11 @@ class Command:
     channels: list[str | None]
     key: str | None
     called: tuple[float, float] | None = None  # These are the wall clock and the monotonic clock at the call.
+
+    @property
+    def is_ordered(self) -> bool:
+        """The writes to a channel keep their order. A removal by prefix or pattern names none."""
+        return self.method in ("publish", "broadcast") or (self.method in REMOVALS and self.channels[0] is not None)
 
     def encode_attempt(self) -> bytes:
         """A control command says when it was called, so that a late attempt spares the user's next login."""
@@ -89,27 +95,19 @@ def prepare_batch(commands: Iterable[Mapping[str, Any]]) -> list[Command]:
 
 
 def split(commands: list[Command]) -> list[list[Command]]:
-    """Splits a batch into requests.
-
-    A peer continues a batch after a failed command, so the retry of that command runs after the others.
-    Commands therefore share a request only if their order does not matter to any channel.
-    """
+    """Splits a batch into groups of one method, each of which fits into a request."""
     groups: list[list[Command]] = []
-    channels: set[str | None] = set()
     size = 0
     for command in commands:
         if (
             not groups
             or command.method != groups[-1][0].method
             or command.method not in GROUPED
-            or (command.method == "publish" and command.channels[0] in channels)
             or len(groups[-1]) == GROUP_COMMANDS_MAX
             or size + len(command.body) > GROUP_BYTES_MAX
         ):
             groups.append([])
-            channels.clear()
             size = 0
         groups[-1].append(command)
-        channels.update(command.channels)
         size += len(command.body)
     return groups

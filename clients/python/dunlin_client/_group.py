@@ -12,6 +12,9 @@ from typing import Any, Literal
 from ._commands import Command
 from ._error import OUTCOMES, ApiError, Outcome, combine
 
+# The peers remember an idempotency key for at least 30 s, and work on a publish for up to 5 s.
+RETRY_S_MAX = 25
+
 
 @dataclass(frozen=True)
 class Failure:
@@ -42,36 +45,45 @@ class Item:
     result: object = None
     state: Literal["waiting", "ready", "taken", "settled"] = "waiting"  # The queue sets it.
     shared: bool = False  # Its present step sends it as a publish that may share a batch with other calls.
-    queued: bool = False  # It belongs to a broadcast, and has had to wait for its channel.
-    alone: bool = False  # It joins no batch: one with it was rejected as a whole, or it has left its lane.
+    queued: bool = False  # It has had to wait for its channel, and so may go as a plain publish.
+    alone: bool = False  # It joins no batch, because one with it was rejected as a whole.
+    reported: bool = False  # Its call waits for it no longer.
+
+    @property
+    def deadline(self) -> float:
+        return self.group.retry_deadline if self.reported else self.group.deadline
+
+    def stays_in_lane(self, until: float) -> bool:
+        """A publish that may yet run is repeated after its call has ended, so that no later one overtakes it."""
+        return self.ordered and self.open and self.unknown and self.group.retry_deadline > until
 
     def outcome(self) -> object:
-        if self.failure is None:
+        failure = self.failure  # A retry in another thread may succeed meanwhile.
+        if failure is None:
             return self.result
         outcome: Outcome = "unknown" if self.unknown else "refused"
         key = self.command.key
         subject = self.command.method + (f' for "{self.channel}"' if self.channel else "")
         advice = f"; repeat it only with idempotency_key {key}" if self.unknown and key else ""
-        message = f"{subject} {OUTCOMES[outcome]}: {self.failure.reason}{advice}"
-        return ApiError(message, outcome, self.failure.code, self.failure.status, key, self.channel)
+        message = f"{subject} {OUTCOMES[outcome]}: {failure.reason}{advice}"
+        return ApiError(message, outcome, failure.code, failure.status, key, self.channel)
 
 
 class Group:
-    def __init__(self, commands: list[Command], deadline: float, pipeline: bool = False) -> None:
+    def __init__(self, commands: list[Command], began: float, timeout: float, pipeline: bool = False) -> None:
         """All `commands` have the same method."""
         self._key = commands[0].key
         self.method = commands[0].method
-        ordered = self.method in ("publish", "broadcast")
-        self.deadline = deadline
-        self.pipeline = pipeline
-        # The batches that calls share are pipelined, which a batch of several commands must have asked for.
-        self.shared = self.method == "publish" and (len(commands) == 1 or pipeline)
+        self.deadline = began + timeout
+        self.retry_deadline = began + RETRY_S_MAX
+        ordered = commands[0].is_ordered
         self.items = [Item(self, command, channel, ordered) for command in commands for channel in command.channels]
-        self.unsettled = len(self.items)
-        self.blocks = False  # Its caller's thread waits for it.
+        # Without `pipeline`, the publishes of a batch to idle channels have a request of their own, and run in turn.
+        self.shared = self.method == "publish" and (len(commands) == 1 or pipeline)
+        self.unreported = len(self.items)
         self.reserved = False
         self.opened = False  # The call's earlier groups have ended.
-        self.abandoned = False  # Its caller waits no longer, so it gets no further attempt.
+        self.expired = False  # Its time is up, or its caller waits no longer.
         self.waiter: LockType | asyncio.Future[None] | None = None  # The lock is held until the group has ended.
 
     @property
@@ -86,6 +98,19 @@ class Group:
             return parts
         responses: list[Any] = [None if isinstance(part, ApiError) else {"result": part} for part in parts]
         return [combine("broadcast", parts, {"responses": responses}, self._key)]
+
+
+def report(items: list[Item]) -> list[Group]:
+    """Gives the groups whose calls have waited for no other items."""
+    groups = []
+    for item in items:
+        if item.reported:
+            continue
+        item.reported = True
+        item.group.unreported -= 1
+        if not item.group.unreported:
+            groups.append(item.group)
+    return groups
 
 
 def _resolve(futures: list[asyncio.Future[None]]) -> None:

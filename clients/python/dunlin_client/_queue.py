@@ -1,45 +1,34 @@
 """Decides when an item is sent, and with which others. It does no I/O, and its user holds a lock.
 
-(1) A channel's publishes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
+(1) A channel's writes wait in its lane, in the order of the calls. At most one step at a time has items of a lane.
 (2) The first items of the lanes wait in lines. Plain publishes share a line for each namespace, so that a stalled
     Kafka topic shares no request with other channels. Any other group has a line of its own.
-    A broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
+    A batch or broadcast that waits for its channels sends to them as plain publishes, unless the copies would be large.
 (3) A request holds its shared line until its first attempt ends, or for a moment. What has gathered then is one batch.
-(4) Publishes that can share no batch take a round trip each. If they fall far behind, they leave their lane.
-    Those of blocking calls never wait in one, because calls that overlap in different threads have no order.
+(4) A publish in doubt keeps its place after its call has ended. Once a retry has succeeded, its key stops stray copies.
 """
 
-import math
 from collections import deque
 from dataclasses import dataclass, field
 from time import monotonic
 
 from ._commands import GROUP_COMMANDS_MAX
-from ._group import Group, Item
+from ._group import Group, Item, report
 from ._step import Step
 
 HOLD_S = 0.02  # It counts for each running step of the line, so that slow requests cannot take all connections.
 BATCH_BYTES_MAX = 256 << 10
 ITEM_BYTES = 32  # This covers what a batch adds to a command.
 NO_BATCHES_S = 30
-STEADY_COUNT = 32
 # Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
 COPIES_MAX = 4
-COPIES_BYTES_MAX = 8 << 10
-REMEDIES = {
-    "proxy": "let your proxy pass /api/batch",
-    "publish": "give your batches the option pipeline",
-    "broadcast": "await each broadcast, or send a batch of publishes with the option pipeline",
-}
+COPIES_BYTES_MAX = BATCH_BYTES_MAX // 4
 
 
 @dataclass(slots=True)
 class Lane:
     items: deque[Item] = field(default_factory=deque)
     depth: int = GROUP_COMMANDS_MAX  # This limits its items in one step, so that a run of refusals costs little.
-    streak: int = 0  # This counts its successes since its last failure.
-    open: int = 0  # This counts its unsettled items whose groups are open.
-    trip_s: float = math.inf  # This is the time of its quickest request that no other call could share.
 
 
 @dataclass(eq=False)
@@ -57,9 +46,7 @@ def namespace_of(channel: str | None) -> str:
 
 
 class Queue:
-    def __init__(self, timeout: float) -> None:
-        self.warning: str | None = None  # It is set when publishes have left their lane.
-        self._timeout = timeout
+    def __init__(self) -> None:
         self._lanes: dict[str | None, Lane] = {}
         self._lines: dict[object, Line] = {}
         self._line_of: dict[Step, Line] = {}
@@ -70,28 +57,33 @@ class Queue:
         self._may_publish = True
 
     def reserve(self, group: Group) -> None:
-        """Fixes the order of the group's publishes. The group must be opened later, even if it is abandoned."""
+        """Fixes the order of the group's writes. The group must be opened later, or expire."""
         group.reserved = True
-        busy = [item for item in group.items if item.channel in self._lanes] if group.method == "broadcast" else []
-        for item in busy:
-            size = len(busy) * (len(item.command.body) + ITEM_BYTES)
-            item.queued = len(busy) <= COPIES_MAX or size <= COPIES_BYTES_MAX
-        has_batches = monotonic() >= self._no_batches_until
+        busy = []
         for item in group.items:
-            if group.blocks and item.channel in self._lanes and not (has_batches and self._is_shared(item)):
-                item.ordered, item.alone = False, True
             if not item.ordered:
                 continue
-            if item.channel not in self._lanes:
+            if item.channel in self._lanes:
+                busy.append(item)
+            else:
                 self._lanes[item.channel] = Lane()
             self._lanes[item.channel].items.append(item)
+        for item in busy:
+            is_cheap = len(busy) <= COPIES_MAX or len(busy) * (len(item.command.body) + ITEM_BYTES) <= COPIES_BYTES_MAX
+            item.queued = group.method == "publish" or (group.method == "broadcast" and is_cheap)
 
-    def open(self, group: Group) -> None:
+    def open(self, group: Group) -> list[Group]:
+        """Gives the group if this has ended it, because it has expired while it waited.
+
+        A step ends its own items, and soon takes those in a line.
+        """
         group.opened = True
-        for item in group.items:
-            if item.ordered:
-                self._lanes[item.channel].open += 1
+        due = [item for item in group.items if item.state == "waiting"] if group.expired else []
+        for item in due:
+            if not item.stays_in_lane(monotonic()):
+                item.state = "settled"
         self._advance(group.items)
+        return report(due)
 
     def _first_of_lane(self, channel: str | None) -> Item | None:
         items = lane.items if (lane := self._lanes.get(channel)) else None
@@ -102,7 +94,7 @@ class Queue:
         return items[0] if items else None
 
     def _is_shared(self, item: Item) -> bool:
-        return item.group.shared or (item.queued and self._may_publish)
+        return item.group.shared or (item.queued and (self._may_publish or item.group.method == "publish"))
 
     def _may_join(self, item: Item) -> bool:
         return self._is_shared(item) and item.group.opened and not item.alone
@@ -146,7 +138,7 @@ class Queue:
         items = self._take_batch(line) if joins else [line.ready.popleft() for _ in range(count)]
         for item in items:
             item.state, item.shared = "taken", joins
-        step = Step(items, {it.channel for it in items if joins and self._lanes[it.channel].streak >= STEADY_COUNT})
+        step = Step(items)
         self._line_of[step] = line
         line.running += 1
         if joins:
@@ -166,49 +158,17 @@ class Queue:
                 del self._lines[line.key]
         return steps, min((line.held_until for line in self._changed), default=None)
 
-    def _hurry_if_late(self, done: Item, lane: Lane, seconds: float) -> None:
-        """Call this for a success that has had a request to itself."""
-        now = monotonic()
-        lane.trip_s = min(lane.trip_s, seconds)
-        # The first requests of a burst are slow, so they do not decide. Most others take longer than the quickest.
-        waited_s, rest_s = now - done.group.deadline + self._timeout, lane.trip_s * lane.open
-        falls_behind = rest_s > waited_s or 1.5 * rest_s > lane.items[-1].group.deadline - now
-        if waited_s < self._timeout / 4 or lane.open < 2 or not falls_behind:
-            return
-        del self._lanes[done.channel]
-        remedy = REMEDIES["proxy" if self._is_shared(done) else done.group.method]
-        self.warning = (
-            f'calls to "{done.channel}" take a request each and fall behind, '
-            f"so they now overlap and have no order; {remedy}"
-        )
-        for item in lane.items:
-            item.ordered, item.alone = False, True
-        self._advance(list(lane.items))
-
     def release(self, step: Step, margin_s: float) -> list[Group]:
         """Call this after each attempt, until the step has no items. It gives the groups that have ended."""
-        ended, returned = step.release(margin_s)
-        groups = []
+        due, ended, returned = step.release(margin_s)
         for item in ended:
             item.state = "settled"
-            item.group.unsettled -= 1
-            if not item.group.unsettled:
-                groups.append(item.group)
         for item in returned:
             item.state = "waiting"
         for item in ended + returned:
-            if not item.ordered:
-                continue
-            lane = self._lanes[item.channel]
-            is_clean = item.failure is None and step.attempts == 1
-            if item.state == "settled":
-                lane.open -= 1
             if item.shared:
+                lane = self._lanes[item.channel]
                 lane.depth = lane.depth + 1 if item.state == "settled" else 2
-                if item.state == "settled":
-                    lane.streak = lane.streak + 1 if is_clean else 0
-            elif is_clean:
-                self._hurry_if_late(item, lane, monotonic() - step.began)
         self._may_publish &= step.may_publish
         if step.batches == "are too large":
             self._bytes_max = min(self._bytes_max, step.size // 2)
@@ -223,7 +183,7 @@ class Queue:
             if not step.items:
                 line.running -= 1
                 del self._line_of[step]
-        return groups
+        return report(due)
 
     def doubt_batches(self, step: Step) -> None:
         """A proxy may give 502 or nothing for a path that it does not pass. Call this after all peers have failed."""

@@ -75,17 +75,14 @@ def encode_item(item: Item) -> bytes:
 
 
 class Step:
-    def __init__(self, items: list[Item], steady: set[str | None]) -> None:
-        """The `items` belong to one group, or are all shared. A `steady` channel's burst has had no failure lately."""
+    def __init__(self, items: list[Item]) -> None:
+        """The `items` belong to one group, or are all shared."""
         self.items = items
-        self._steady = steady
         self._shared = items[0].shared
-        self._pipeline = self._shared or items[0].group.pipeline
         self._sent: list[Item] = []
         self._returned: set[Item] = set()
         self.method = self.path = "publish" if self._shared else items[0].group.method
         self.repeatable = self.method in REPEATABLE
-        self.began = monotonic()
         self.attempts = 0
         self.size = 0  # This is the size of the last request.
         # This is what the attempts have shown about shared batches.
@@ -94,30 +91,21 @@ class Step:
 
     def left(self) -> float:
         """Gives the time until the first deadline."""
-        return min(item.group.deadline for item in self.items) - monotonic()
-
-    def _choose(self, peer: Peer) -> list[Item]:
-        """A peer that does not halt lets a publish overtake one that it refuses, which then has to fail.
-
-        So a channel's publishes overlap there only while its burst is steady, and would otherwise take too long.
-        """
-        if not self._shared or peer.halts:
-            return self.items
-        firsts = set(first_of_each_channel(self.items))
-        return [item for item in self.items if item in firsts or (not self.attempts and item.channel in self._steady)]
+        return min(item.deadline for item in self.items) - monotonic()
 
     def request(self, peer: Peer) -> bytes:
         """Sets `path`, and gives the body."""
-        items = self._sent = self._choose(peer)
+        # A peer that does not halt would let a publish overtake one that it refuses.
+        items = self._sent = first_of_each_channel(self.items) if self._shared and not peer.halts else self.items
         self.attempts += 1
         self.path = "batch" if self.method != "broadcast" and len(self.items) > 1 else self.method
         if self.path == "broadcast":
             return b'{"channels":%b,%b' % (encode([item.channel for item in items]), items[0].command.body[1:])
         if self.path != "batch":
             return encode_item(items[0])
-        method, halt = self.method.encode(), b'"halt":true,' if self._shared else b""
+        method, options = self.method.encode(), b'"pipeline":true,"halt":true,' if self._shared else b""
         commands = b",".join([b'{"%b":%b}' % (method, encode_item(item)) for item in items])
-        body = b'{"pipeline":%b,%b"commands":[%b]}' % (encode(self._pipeline), halt, commands)
+        body = b'{%b"commands":[%b]}' % (options, commands)
         self.size = len(body)
         return body
 
@@ -190,19 +178,25 @@ class Step:
             if item.failure is None:
                 published.add(item.channel)
             elif item.channel in published and item in failed and not (halts and item.unknown):
-                # Kafka or an older peer can take a publish after an earlier one has failed. A retry would reorder them.
+                # Kafka can take a publish after an earlier one has failed. A retry would reorder them.
                 item.open = False
         still_open = [item for item in self.items if item.open]
         self._returned.update(set(still_open) - failed.intersection(first_of_each_channel(still_open)))
 
-    def release(self, margin_s: float) -> tuple[list[Item], list[Item]]:
-        """Removes the items that have ended or have less time than `margin_s`, and those that return to the queue."""
+    def release(self, margin_s: float) -> tuple[list[Item], list[Item], list[Item]]:
+        """Gives the items that are due for their calls, those that have ended, and those that return to the queue.
+
+        An item is due if it needs no attempt, or has less time than `margin_s`.
+        """
         limit = monotonic() + margin_s
+        due: list[Item] = []
         ended: list[Item] = []
         returned: list[Item] = []
         kept: list[Item] = []
         for item in self.items:
-            ends = not item.open or item.group.deadline <= limit or item.group.abandoned
+            if is_due := not item.open or item.group.deadline <= limit or item.group.expired:
+                due.append(item)
+            ends = is_due and not item.stays_in_lane(limit)
             (ended if ends else returned if item in self._returned else kept).append(item)
         self.items = kept
-        return ended, returned
+        return due, ended, returned

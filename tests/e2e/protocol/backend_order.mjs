@@ -13,6 +13,7 @@ api: {key: ${KEY}, keys: {sender: ${PUBLISH_KEY}, caster: ${BROADCAST_KEY}}, sco
 namespaces:
   - {name: "", history_size: 100000, history_ttl: 1h}
   - {name: other, history_size: 100, history_ttl: 1h}
+  - {name: last, last_value: true}
 `;
 const { peers } = await startCluster({ config });
 
@@ -45,6 +46,14 @@ const burst = (api, channel, count) => Promise.all(range(count).map((n) => api.s
 const channelsOf = (body) => (body.commands ?? [{ publish: body }]).map((command) => command.publish?.channel);
 const always = (proxy, fault) => proxy.faults.push(...range(2000).map(() => fault));
 
+/** Holds the next request, until the function that this returns is called. */
+function holdNext(proxy) {
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  proxy.faults.push(({ forward }) => released.then(() => forward()));
+  return release;
+}
+
 /** Each case gets a client with its own proxy, and two unused channels. */
 const CASES = {
   async burstSharesRequests(api, proxy, a) {
@@ -70,18 +79,31 @@ const CASES = {
     assert.deepEqual(await stored(a), range(300));
     assert.ok(proxy.requests.length < 150, `${proxy.requests.length} requests`);
   },
-  async longBurstOverlapsAtOlderPeer(api, proxy, a) {
-    let refused;
-    always(proxy, async ({ body: { commands }, forward }) => {
-      if (!commands) return forward();
-      if (refused || commands.length === 1) return { replies: (await forward({ commands })).replies };
-      refused = commands[0].publish;
-      return { replies: [refusal(111), ...(await forward({ commands: commands.slice(1) })).replies] };
-    });
-    const outcomes = await Promise.all(range(300).map((n) => api.start('publish', [a, n]).then(() => 'done', ({ outcome }) => outcome)));
-    assert.deepEqual(outcomes, range(300).map((n) => (n === refused.data ? 'refused' : 'done')));
-    assert.deepEqual(await stored(a), range(300).filter((n) => n !== refused.data));
-    assert.ok(proxy.requests.length < 150, `${proxy.requests.length} requests`);
+  async plainBatchesShareRequests(api, proxy, a, b) {
+    const release = holdNext(proxy);
+    const calls = range(200).map((n) => api.start('batch', [[publish(a, 2 * n), publish(b, n), publish(a, 2 * n + 1)]]));
+    await until('the first request arrives', 20_000, () => proxy.requests.length > 0);
+    await api.start('info');
+    release();
+    await Promise.all(calls);
+    assert.deepEqual([await stored(a), await stored(b)], [range(400), range(200)]);
+    assert.ok(proxy.requests.length < 60, `${proxy.requests.length} requests`);
+  },
+  async removalsKeepTheirPlace(api, proxy, a, b) {
+    const release = holdNext(proxy);
+    const calls = [api.start('broadcast', [[a, `last:${b}`], 1])];
+    await until('the first request arrives', 20_000, () => proxy.requests.length > 0);
+    calls.push(api.start('history_remove', [a]), api.start('publish', [a, 2]), api.start('values_remove', [], { channel: `last:${b}` }));
+    await api.start('info');
+    release();
+    await Promise.all(calls);
+    assert.deepEqual([await stored(a), (await post('values', { channel: `last:${b}` })).result.values ?? []], [[2], []]);
+  },
+  async longBurstNeverOverlapsAtOlderPeer(api, proxy, a) {
+    always(proxy, async ({ body: { commands }, forward }) => (commands ? { replies: (await forward({ commands })).replies } : forward()));
+    await burst(api, a, 100);
+    assert.deepEqual(await stored(a), range(100));
+    assert.ok(proxy.requests.every(({ body }) => channelsOf(body).length === 1));
   },
   async eachCallHasItsOwnError(api, proxy, a) {
     const calls = range(30).map((n) => api.start('publish', [a, n % 3 === 1 ? 'x'.repeat(70_000) : n]).then(() => 0, ({ code }) => code));
@@ -159,46 +181,122 @@ story('keys that may only publish or broadcast, and calls whose time runs out in
     assert.equal(new Set(errors.map(({ idempotencyKey }) => idempotencyKey)).size, 20);
   }));
 
-story('a burst that needs a request for each publish gives up its order only when it falls far behind', async () => {
-  const warnings = [];
-  process.on('warning', ({ name }) => warnings.push(name));
+/** A broadcast of this to five busy channels is too large to share requests. */
+const wide = (n) => ({ n, pad: 'x'.repeat(14_000) });
+const outcomeOf = (call) => call.then(() => 'done', (error) => error.outcome ?? Promise.reject(error));
+
+/** The channel has the calls that are done and none that is refused, in their order. @outcomes maps their data. */
+async function checkOrder(channel, outcomes, note = '') {
+  const got = (await stored(channel)).map((data) => data.n ?? data);
+  const expected = [...outcomes].filter(([n, outcome]) => outcome === 'done' || (outcome === 'unknown' && got.includes(n)));
+  assert.deepEqual(got, expected.map(([n]) => n), `${channel}${note}`);
+}
+
+story('a burst that needs a request for each call keeps its order, and the calls that find no time are refused', async () => {
   const KINDS = {
     publish: (a, n) => ['publish', [a, n]],
-    batch: (a, n) => ['batch', [[publish(a, n), publish(`${a}-b`, n)]]],
+    broadcast: (a, n) => ['broadcast', [[a, ...range(4).map((index) => `other:${a}${index}`)], wide(n)]],
   };
   await eachLibrary(({ name, create }) => name === 'python' ? Promise.resolve() : Promise.all(Object.entries(KINDS).map(async ([kind, callOf]) => {
     const [proxy, a] = [await faultyProxy(peers), `${name}-distant-${kind}`];
-    const delayed = (forward) => sleep(200).then(() => forward()); // This is the link's round trip.
+    const delayed = (forward) => sleep(50 + (proxy.requests.length % 3) * 50).then(() => forward()); // This is the link's round trip.
     always(proxy, ({ body, forward, res }) => (body.halt ? Object.assign(res, { statusCode: 404 }) && 'a page' : delayed(forward)));
-    const api = await create(proxy.urls, { timeout: 20_000 });
-    await Promise.all(range(150).map((n) => api.start(...callOf(a, n))));
-    const got = await stored(a);
-    assert.deepEqual([got.slice(0, 5), got.sort((x, y) => x - y)], [range(5), range(150)]);
-    await Promise.all(range(10).map((n) => api.start(...callOf(a, n))));
-    assert.deepEqual((await stored(a)).slice(150), range(10));
+    const api = await create(proxy.urls, { timeout: 3000 });
+    const outcomes = await Promise.all(range(150).map((n) => outcomeOf(api.start(...callOf(a, n)))));
+    assert.ok(outcomes.includes('refused'));
+    // The channels of a broadcast run out of time one by one.
+    await checkOrder(a, outcomes.map((outcome, n) => [n, outcome === 'partial' ? 'unknown' : outcome]));
   })));
-  assert.deepEqual(warnings, ['DunlinWarning', 'DunlinWarning']);
 });
 
-story('threads do not wait for each other if they can share no batch', () =>
+story('a call that has ended as unknown takes no effect after a later one', () =>
+  eachLibrary(async ({ name, create }) => {
+    const [proxy, a] = [await faultyProxy([peers[0]]), `${name}-stray`];
+    const api = await create(proxy.urls, { timeout: 500 });
+    const strays = [];
+    always(proxy, (request) => void strays.push(request));
+    const outcomes = new Map();
+    const publishNext = async () => {
+      const outcome = await outcomeOf(api('publish', [a, outcomes.size]));
+      return outcomes.set(outcomes.size, outcome) && outcome;
+    };
+    await until('a request is held beyond its call', 20_000, async () => (await publishNext()) === 'unknown' && strays.length > 0);
+    assert.equal(await publishNext(), 'refused');
+    proxy.faults.length = 0;
+    for (const { res } of strays) res.destroy();
+    await until('the channel goes on', 20_000, async () => (await publishNext()) === 'done');
+    for (const { forward } of strays) await forward();
+    await checkOrder(a, outcomes);
+  }));
+
+story('the calls of threads keep the order in which they began', () =>
   eachLibrary(async ({ name, create }) => {
     if (name !== 'python') return;
     const proxy = await faultyProxy(peers);
     const api = await create(proxy.urls);
-    const held = [];
-    always(proxy, ({ forward }) => new Promise((resolve) => held.push(resolve)).then(() => forward()));
-    const calls = range(3).map((n) => api.start('batch', [[publish('threads-a', n), publish('threads-b', n)]]));
-    await until('all three are under way', 5000, () => held.length >= 3);
-    proxy.faults.length = 0;
-    for (const release of held) release();
+    const release = holdNext(proxy);
+    const send = (n) => api.start('batch', [[publish('threads-a', n), publish('threads-b', n), publish(`threads-${n}`, n)]]);
+    const calls = [send(0)];
+    await until('the first request arrives', 20_000, () => proxy.requests.length > 0);
+    calls.push(send(1));
+    await until('the second call has reached its idle channel', 20_000, async () => (await stored('threads-1')).length > 0);
+    release();
     await Promise.all(calls);
-    assert.deepEqual((await stored('threads-a')).sort(), range(3));
+    assert.deepEqual([await stored('threads-a'), await stored('threads-b')], [range(2), range(2)]);
   }));
 
 function randomOf(seed) {
   let state = seed;
   return (count) => Math.floor(((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32) * count);
 }
+
+/** A link that delays, loses, refuses and holds requests. Its `kind` may also lack batches, or their option halt. */
+function badLink(kind, random, strays) {
+  return async ({ body, forward, res }) => {
+    if (kind === 'no-batches' && body.halt) return Object.assign(res, { statusCode: 404 }) && 'a page';
+    const pass = () => forward(kind === 'no-halt' ? { ...body, halt: undefined } : body);
+    const fault = random(12);
+    await sleep(random(15));
+    if (random(4) === 0) await strays.shift()?.();
+    if (fault === 0) return pass().then(() => void res.destroy());
+    if (fault === 1) return strays.push(pass) && void res.destroy();
+    if (fault === 2) return strays.push(pass) && sleep(700).then(() => void res.destroy()); // This outlasts a call.
+    if (fault !== 3) return pass();
+    if (kind !== 'no-halt' || !body.commands) return refusal(111);
+    return { replies: [refusal(111), ...(await forward({ commands: body.commands.slice(1) })).replies] };
+  };
+}
+
+story('the order holds for random calls over bad links', () =>
+  eachLibrary(({ name, create }) => Promise.all(['plain', 'no-batches', 'no-halt'].map(async (kind, index) => {
+    const seed = Number(process.env.DUN_SEED ?? 1);
+    const [random, strays, proxy] = [randomOf(3 * seed + index), [], await faultyProxy(peers)];
+    always(proxy, badLink(kind, randomOf(seed), strays));
+    const api = await create(proxy.urls, { timeout: 600 });
+    const channels = range(6).map((n) => `${name}-random-${kind}-${n}`);
+    const outcomes = new Map(channels.map((channel) => [channel, new Map()]));
+    const calls = [];
+    for (let n = 0; calls.length < pick(20, 20, 100) * (name === 'python' ? 1 : 8); n += 3) {
+      const items = range(3).map((offset) => [channels[random(3)], n + offset]);
+      const [method, args, fields, parts] = [
+        ['publish', items[0], {}, [items[0]]],
+        ['batch', [items.map((item) => publish(...item))], { pipeline: random(2) === 0 }, items],
+        ['broadcast', [channels, random(2) ? n : wide(n)], {}, channels.map((channel) => [channel, n])],
+      ][random(3)];
+      for (const [channel, data] of parts) outcomes.get(channel).set(data, 'done');
+      calls.push(api.start(method, args, fields).catch((error) => {
+        assert.ok(error.outcome, error);
+        for (const { index: at, outcome } of method === 'publish' ? [{ index: 0, outcome: error.outcome }] : error.failures)
+          outcomes.get(parts[at][0]).set(parts[at][1], outcome);
+      }));
+      await (name === 'python' ? calls.at(-1) : sleep(random(30)));
+    }
+    await Promise.all(calls);
+    proxy.faults.length = 0;
+    await until('all channels go on', 20_000, async () => (await outcomeOf(api('broadcast', [channels, -1], { skip_history: true }))) === 'done');
+    for (const forward of strays) await forward();
+    for (const [channel, ofChannel] of outcomes) await checkOrder(channel, ofChannel, `, with DUN_SEED=${seed}`);
+  }))));
 
 story('the order holds through kills and freezes', async () => {
   const seed = Number(process.env.DUN_SEED ?? 1);
