@@ -2,10 +2,8 @@
 // Why: an EventSource goes back to the one address it has, and does not notice that its host is gone.
 // (1) The position that was received last goes to the next server, which continues after it.
 // (2) The server sends a named event every 15 s, or as often as it is asked to. silence.js judges a silent stream.
-// (3) The stream at its home begins before the other ends, and what both bring is told once.
+// (3) Only one stream delivers at a time, so no message comes twice. One without a position does not go home.
 // (4) Messages that cannot be had any more are told to `gap`, never skipped in silence.
-// (5) In a tree or a Kafka pattern, offsets cannot show what two streams have in common: last values have none, and
-//     two servers mix partitions differently. So there only one stream delivers at a time, and no message is dropped.
 import { Route } from './addresses.js';
 import { WayHome } from './home.js';
 import { STREAM_HANDLERS, STREAM_OPTIONS, warnOfMisspelt } from './options.js';
@@ -18,6 +16,7 @@ const ANSWER_MS_MAX = 16_000;
 const USUAL_PING_MS = 16_000; // 15 s, which a server sets in whole seconds
 const SILENCE_MS = 40_000; // two pings and a half
 const WAIT_MS_MAX = 20_000;
+const CLOSED = 2; // an EventSource's readyState
 
 /** How long to wait after the failures of late: hardly after the first, so that a loss heals at once. */
 export function waitMs(servers) {
@@ -44,6 +43,14 @@ function probe(server, done) {
 /** How handlers are told of @server. */
 const describe = (server) => ({ server: server?.url.href, ...(server?.address && { address: server.address }) });
 
+/** A browser hides the status, but closes an EventSource only if it has a response that is no stream. */
+function failureOf(source, event) {
+  const status = Number.isInteger(event?.code) ? event.code : undefined; // the package `eventsource` has it
+  if (status === undefined && source.readyState !== CLOSED) return new Error('the connection ended or was refused');
+  const advice = 'check the token, the channel and client.allowed_origins';
+  return Object.assign(new Error(`the server refused the stream${status ? ` with HTTP ${status}` : ''}; ${advice}`), { status });
+}
+
 /** Where an event stands: its id is `epoch:offset`. Channels without history have none. */
 function positionOf(id) {
   const colon = id.lastIndexOf(':');
@@ -60,7 +67,7 @@ class Stream {
   #servers;
   #wayHome;
   #channel;
-  #tagged; // see (5)
+  #tagged; // its events name their channels, and have tags
   #handlers;
   #options;
   #EventSource;
@@ -86,7 +93,7 @@ class Stream {
     if (options.recoverable === false && options.lastEventId)
       throw new TypeError('lastEventId: a stream with recoverable: false does not resume; leave out one of the two');
     this.#servers = new Servers(servers);
-    this.#wayHome = new WayHome(this.#servers, options.returnWithin);
+    this.#wayHome = new WayHome(this.#servers, options.returnWithin, () => options.recoverable !== false && this.lastEventId !== '');
     this.#ping = wantedPing(this.#servers, options.pingInterval);
     this.#lone = loneRule(options.pingInterval);
     this.#channel = channel;
@@ -151,9 +158,10 @@ class Stream {
     }
   }
 
-  /** From now on, the stream is that of @source. Returns what to call when it was heard.
-   *  @dialledAt: when it was made. @before: the id of its last event. */
-  #follow(source, server, dialledAt, before) {
+  /** From now on, the stream is that of @source. @dialledAt: when it was made. */
+  #follow(source, server, dialledAt) {
+    let before; // the id of the last event
+    let isDeletion = false; // the next message is one
     this.#source = source;
     this.#watchdog?.stop();
     this.#watchdog = undefined;
@@ -177,11 +185,10 @@ class Stream {
         // A message with skip_history has no id, and an EventSource then repeats the one before.
         const position = type === 'message' && id === before ? {} : positionOf(id);
         before = id;
-        if (type !== 'gap' && !this.#tagged && this.#had(position)) return;
         this.lastEventId = id || this.lastEventId;
         handle?.(JSON.parse(event.data), position);
       });
-    source.onerror = () => lost('the connection ended or was refused');
+    source.onerror = (event) => lost(failureOf(source, event));
     // A server that only accepts does not count as one that works.
     on('open', () => this.#handlers.open?.(describe(server)));
     onEvent('position');
@@ -190,15 +197,19 @@ class Stream {
       const { interval } = JSON.parse(data);
       if (interval) this.#watchdog.expect(interval * 1000, SILENCE_MS);
     });
-    onEvent('message', (data, position) =>
-      this.#handlers.message?.(this.#tagged ? taggedMessage(this.#channel, data, this.lastEventId) : { data, ...position }),
-    );
+    on('deleted', () => (isDeletion = true));
+    onEvent('message', (data, position) => {
+      const deleted = isDeletion && data === null;
+      isDeletion = false;
+      this.#handlers.message?.(
+        this.#tagged ? taggedMessage(this.#channel, data, this.lastEventId) : { data, ...position, ...(deleted && { deleted }) },
+      );
+    });
     onEvent('gap', ({ gap }) => this.#handlers.gap?.(gap));
     on('disconnect', ({ data }) => {
       this.close();
       this.#handlers.disconnect?.(JSON.parse(data));
     });
-    return heard;
   }
 
   /** The stream has begun, so the watchdog takes over from the timer of the attempt. */
@@ -210,18 +221,12 @@ class Stream {
     this.#watchdog.expect(USUAL_PING_MS, SILENCE_MS);
   }
 
-  /** Whether the server before has sent what is at that position. */
-  #had({ epoch, offset }) {
-    const last = positionOf(this.lastEventId);
-    return epoch === last.epoch && offset <= last.offset;
-  }
-
   #served(server) {
     this.#servers.worked(server);
     this.#wayHome.at(server, (home) => this.#return(home));
   }
 
-  /** Opens a stream at @home beside the present one, which it replaces if it goes on from there. */
+  /** Opens a stream at @home beside the present one, and moves there if that goes on without a gap. */
   async #return(home) {
     const turn = this.#turn;
     let source;
@@ -232,35 +237,22 @@ class Stream {
     } catch {
       return false; // no token now, or an address that is not for this page
     }
-    const dialledAt = this.#servers.now();
     return new Promise((resolve) => {
-      const end = (serves, id) => {
+      const end = (serves) => {
         clearTimeout(timer);
         this.#endVisit = undefined;
-        // At once: messages may follow in the same piece of data.
-        if (serves && !this.#tagged) this.#replace(source, home, dialledAt, id);
-        else source.close();
-        if (serves && this.#tagged) this.#reopenAtHome();
+        source.close();
+        if (serves) this.#reopenAtHome();
         resolve(serves);
       };
       const timer = setTimeout(() => end(false), ANSWER_MS_MAX);
       this.#endVisit = () => end(false);
       source.onerror = () => end(false);
       source.addEventListener('gap', () => this.#endVisit?.(), { once: true });
-      // A channel without history has no positions.
-      const first = this.lastEventId === '' ? 'open' : 'position';
-      source.addEventListener(first, (event) => this.#endVisit && end(true, event.lastEventId), { once: true });
+      source.addEventListener('position', () => this.#endVisit && end(true), { once: true });
     });
   }
 
-  #replace(source, home, dialledAt, id) {
-    this.#source.close();
-    this.#follow(source, home, dialledAt, id)();
-    this.#served(home);
-    this.#handlers.open?.(describe(home));
-  }
-
-  /** See (5). Trees, Kafka patterns and last values have history, so nothing is missed between the two streams. */
   #reopenAtHome() {
     this.#leave();
     this.#servers.goHome();

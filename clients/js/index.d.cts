@@ -9,7 +9,7 @@ export type ServerList = Server | Server[] | (() => Server[] | Promise<Server[]>
 
 export interface ReturnOptions {
   /** After a loss the client goes elsewhere, and later back to its own server, at a random moment within so many
-   *  milliseconds (300000, five minutes). `false`: never. */
+   *  milliseconds (300000, five minutes). `false`: never. It stays while a reconnect could lose messages. */
   returnWithin?: number | false;
 }
 
@@ -87,7 +87,7 @@ export interface Handlers<T = any> {
   /** The stream has begun at this server, at first or after a move. `address` is set if the client chose one of a name's. */
   open?: (at: { server: string; address?: string }) => void;
   /** A server was lost or did not answer; another one is tried without your doing. */
-  error?: (failure: { error: Error; server?: string; address?: string }) => void;
+  error?: (failure: { error: Error & { status?: number }; server?: string; address?: string }) => void;
 }
 
 export interface EventsOptions extends ReturnOptions, PingOptions {
@@ -97,7 +97,7 @@ export interface EventsOptions extends ReturnOptions, PingOptions {
   lastEventId?: string;
   /** `false`: after a reconnect, go on with new messages, and report no gap. */
   recoverable?: boolean;
-  /** Mark deletions also outside trees and patterns. This changes the form of `lastEventId`. */
+  /** Mark a plain channel's deletions at peers of release 0.5.0 too. This changes the form of `lastEventId`. */
   deletions?: boolean;
   /** The class to use where there is no global `EventSource`, as in Node. */
   eventsource?: any;

@@ -36,6 +36,26 @@ function askForRecovery(client, byDefault, reliedOn) {
   };
 }
 
+/** Keeps in @fragile the subscriptions that would lose messages in a reconnect. */
+function watchSubscriptions(client, fragile) {
+  const note = (key, resumes) => (resumes ? fragile.delete(key) : fragile.add(key));
+  const create = client.newSubscription.bind(client);
+  client.newSubscription = (channel, options) => {
+    const subscription = create(channel, options);
+    subscription.on('subscribed', ({ recoverable }) => note(subscription, recoverable));
+    subscription.on('unsubscribed', () => fragile.delete(subscription));
+    return subscription;
+  };
+  // The SDK reports a token's subscriptions together with the connect. Later ones are the API's, and end with the connection.
+  let isInConnect = false;
+  client.on('connected', () => {
+    isInConnect = true;
+    Promise.resolve().then(() => (isInConnect = false));
+  });
+  client.on('subscribed', ({ channel, recoverable }) => note(channel, recoverable && isInConnect));
+  client.on('unsubscribed', ({ channel }) => fragile.delete(channel));
+}
+
 /** As in the SDK, only a connect needs a transport. So a server can render a page that creates a client. */
 function checkAtConnect(client, transports) {
   const connect = client.connect.bind(client);
@@ -52,7 +72,8 @@ export function createClient(Centrifuge, list, given = {}) {
   const { returnWithin, onGap, resume, pingInterval, recoverable = true, ...options } = allOptions;
   const transports = new Transports(options);
   const all = new Servers(servers);
-  const wayHome = new WayHome(all, returnWithin);
+  const fragile = new Set();
+  const wayHome = new WayHome(all, returnWithin, () => fragile.size === 0);
   const positions = resume === undefined ? undefined : new Positions(resume);
   // The SDK adds its delay to the interval. An application that has set one keeps the sum that it chose.
   const pingDelayMs = options.maxServerPingDelay;
@@ -69,6 +90,7 @@ export function createClient(Centrifuge, list, given = {}) {
     websocket,
   });
   if (!transports.usable) checkAtConnect(client, transports);
+  watchSubscriptions(client, fragile);
   askForRecovery(client, recoverable, Boolean(onGap || positions));
   // The SDK takes every connection for a WebSocket. This listener comes before the application's.
   client.on('connected', (context) => Object.assign(context, { transport: transports.current }));

@@ -169,7 +169,7 @@ export function socketClass(servers, wayHome, transports, timeoutMs, options = {
     /** If @home serves, the SDK is told that its connection has ended. It makes another, which goes there. */
     async #return(home) {
       const serves = await opens(() => this.#probe(home), timeoutMs);
-      if (!serves || this.#over || servers.now() - this.#sentAt < QUIET_MS) return false;
+      if (!serves || this.#over || !wayHome.canResume() || servers.now() - this.#sentAt < QUIET_MS) return false;
       servers.goHome();
       this.#drop();
       this.#end(HOME);

@@ -106,7 +106,7 @@ for (const [when, event] of [['at once', 'open'], ['after the first event', 'pos
     assert.ok(Wire.all.length > 20 && Wire.all.length < 120, `${Wire.all.length} streams in 10 minutes`);
   });
 
-test('a stream goes home beside the present one, and tells each message once', async () => {
+test('a stream goes home once that serves it, and tells each message once', async () => {
   const told = await open();
   const first = Wire.last;
   first.event('position', {}, 'e:4');
@@ -133,17 +133,43 @@ test('a stream goes home beside the present one, and tells each message once', a
   assert.equal(third.url.searchParams.get('last_event_id'), 'e:4');
   second.event('message', 'five', 'e:5');
   third.event('position', {}, 'e:4');
-  assert.ok(second.closed);
-  second.event('message', 'six', 'e:6'); // too late, but the other has it
+  assert.ok(second.closed && third.closed);
+  second.event('message', 'six', 'e:6'); // too late, but the next stream has it
   third.event('message', 'five', 'e:5');
-  third.event('message', 'six', 'e:6');
+  await settle();
+  assert.deepEqual([Wire.last.url.host, Wire.last.url.searchParams.get('last_event_id')], [first.url.host, 'e:5']);
+  const atHome = Wire.last;
+  atHome.event('message', 'six', 'e:6');
   assert.deepEqual(
     told.filter(([kind]) => kind === 'message').map(([, { data }]) => data),
     ['five', 'six'],
   );
   assert.equal(told.filter(([kind]) => kind === 'gap').length, 0);
   await pass(40_000); // silence is noticed there too
-  assert.ok(third.closed);
+  assert.ok(atHome.closed);
+});
+
+for (const [what, options, id] of [['has no history', {}, ''], ['is not recoverable', { recoverable: false }, 'e:4']])
+  test(`a stream that ${what} does not go home`, async () => {
+    await open(options);
+    Wire.last.event('ping', {}, id);
+    Wire.last.onerror({});
+    await pass(100);
+    for (let i = 0; i < 100; i++) {
+      Wire.last.event('ping', {}, id);
+      await pass(15_000);
+    }
+    assert.deepEqual([Wire.all.length, Wire.last.closed], [2, undefined]);
+  });
+
+test('a refusal is told from a lost connection', async () => {
+  const told = await open();
+  for (const [readyState, event] of [[0, {}], [2, {}], [2, { code: 401 }]]) {
+    const wire = Object.assign(Wire.last, { readyState });
+    wire.onerror(event);
+    while (Wire.last === wire) await pass(100);
+  }
+  assert.deepEqual(told.map(([, { error }]) => [/refused the stream/.test(error.message), error.status]), [[false, undefined], [true, undefined], [true, 401]]);
 });
 
 const treeId = (offset) => `%40t%3A%23:e:${offset}`;
@@ -207,6 +233,14 @@ test('a pattern goes home with one stream at a time', async () => {
   assert.equal(Wire.last.url.searchParams.get('last_event_id'), treeId(9));
   Wire.last.event('message', { channel: '@t:a', offset: 12, data: 'newest' }, treeId(12));
   assert.deepEqual(told.slice(1).map(([, { data }]) => data), ['newer', 'newest']);
+});
+
+test('a plain channel tells a deletion from a published null', async () => {
+  const told = await open();
+  Wire.last.event('deleted', {}, 'e:2');
+  Wire.last.event('message', null, 'e:3');
+  Wire.last.event('message', null, 'e:4');
+  assert.deepEqual(told.map(([, message]) => message), [{ data: null, epoch: 'e', offset: 3, deleted: true }, { data: null, epoch: 'e', offset: 4 }]);
 });
 
 test('with the option deletions, a plain channel marks them', async () => {

@@ -1,5 +1,6 @@
 // A dead server is left within 3 s, and a slow link is not: createClient() over a network that the test controls.
 import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
 import { afterEach, test } from 'node:test';
 import { createClient } from '../../../../clients/js/index.js';
 import { Wire, clock, pass, settle, wakeAfter } from './fake.mjs';
@@ -23,14 +24,15 @@ class Link extends Wire {
   send() {}
 }
 
-class Sdk {
+class Sdk extends EventEmitter {
   constructor(_endpoint, options) {
+    super();
     this.options = options;
   }
 
-  newSubscription() {}
-
-  on() {}
+  newSubscription() {
+    return new EventEmitter();
+  }
 }
 
 afterEach(() => {
@@ -172,6 +174,45 @@ test('pongs do not keep a client from going home', async () => {
   }
   assert.ok(away.closed);
 });
+
+const SUBSCRIPTIONS = {
+  'its own subscription': async (client, recoverable) => {
+    const subscription = client.newSubscription('a');
+    subscription.emit('subscribed', { channel: 'a', recoverable });
+    return subscription;
+  },
+  "a token's subscription": async (client, recoverable) => {
+    client.emit('connected', {});
+    client.emit('subscribed', { channel: 'a', recoverable });
+    return client;
+  },
+  "the API's subscription": async (client, recoverable) => {
+    client.emit('connected', {});
+    await settle();
+    client.emit('subscribed', { channel: 'a', recoverable });
+    return client;
+  },
+};
+
+for (const [kind, subscribe] of Object.entries(SUBSCRIPTIONS))
+  for (const recoverable of [false, true])
+    test(`a client goes home only if nothing is lost: ${kind}, recoverable: ${recoverable}`, async () => {
+      const client = await connect(10, { returnWithin: 5000 });
+      client.wire.onclose({ code: 1006 });
+      const away = await client.dial();
+      await pass(15);
+      const source = await subscribe(client, recoverable);
+      const leaves = async () => {
+        for (let i = 0; i < 24 && !away.closed; i++) {
+          away.onmessage({ data: '{}' });
+          await pass(500);
+        }
+        return Boolean(away.closed);
+      };
+      assert.equal(await leaves(), recoverable && !kind.includes('API'));
+      source.emit('unsubscribed', { channel: 'a' });
+      assert.ok(await leaves());
+    });
 
 test('the options decide what is asked for', async () => {
   for (const [options, search] of [
