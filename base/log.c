@@ -3,7 +3,8 @@
 
 #include "base/clock.h"
 #include "base/log_encoder.h"
-#include "base/terminal.h"
+#include "base/log_fields.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,6 +51,48 @@ static const char *time_text(char out[TIME_TEXT_MAX])
     return out;
 }
 
+/* Appends what fits of @text, and keeps room for a closing quote. Returns false if some is left. */
+static bool append(char *line, size_t *len, struct dun_slice text, enum dun_text_style style)
+{
+    if (*len >= LOG_LINE_MAX - 1) return false;
+    *len += dun_text_escape(&text, style, line + *len, LOG_LINE_MAX - 1 - *len);
+    return text.len == 0;
+}
+
+static bool needs_quotes(struct dun_slice value)
+{
+    for (char piece[64]; value.len > 0;) {
+        (void)dun_text_escape(&value, DUN_TEXT_QUOTED, piece, sizeof piece);
+        if (strpbrk(piece, " \\") != NULL) return true;
+    }
+    return false;
+}
+
+/* Returns false if the line is full. */
+static bool append_field(char *line, size_t *len, const struct dun_log_field *f)
+{
+    bool quoted = f->name.len > 0 && (f->is_quoted || needs_quotes(f->value));
+    if (!append(line, len, dun_slice_str(" "), DUN_TEXT_LINE) ||
+        !append(line, len, f->name, DUN_TEXT_LINE) ||
+        !append(line, len, dun_slice("=\"", (size_t)(f->name.len > 0) + quoted), DUN_TEXT_LINE))
+        return false;
+    bool is_whole = append(line, len, f->value, quoted ? DUN_TEXT_QUOTED : DUN_TEXT_LINE);
+    if (quoted) *len = (size_t)(stpcpy(line + *len, "\"") - line);
+    return is_whole;
+}
+
+__attribute__((format(printf, 2, 0))) static void encode_text(char *line, const char *fmt,
+                                                              va_list args)
+{
+    struct dun_log_fields fields;
+    size_t len = 0;
+    dun_log_fields_init(&fields, fmt, args);
+    bool has_room = append(line, &len, fields.event, DUN_TEXT_LINE);
+    for (struct dun_log_field f; has_room && dun_log_fields_next(&fields, &f);)
+        has_room = append_field(line, &len, &f);
+    dun_log_fields_deinit(&fields);
+}
+
 void dun_log(const struct dun_log *log, enum dun_log_level level, const char *fmt, ...)
 {
     if (log == NULL || level < log->level_min) return;
@@ -59,14 +102,8 @@ void dun_log(const struct dun_log *log, enum dun_log_level level, const char *fm
     if (encoder != NULL)
         encoder(line, time_text(now), level, fmt, ap);
     else
-        vsnprintf(line, LOG_LINE_MAX, fmt, ap);
+        encode_text(line, fmt, ap);
     va_end(ap);
-    /* Outside text can neither forge a line nor control the reader's terminal. */
-    for (char *c = line, *end = line + strlen(line); c < end; c++) {
-        uint32_t code = 0;
-        size_t control = dun_terminal_control_at(dun_slice(c, (size_t)(end - c)), &code);
-        memset(c, ' ', *c == '\n' || *c == '\t' ? 1 : control);
-    }
     log->write(log->ctx, level, line);
 }
 

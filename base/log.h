@@ -1,6 +1,7 @@
 /* base/log.h: structured log lines, one event a line: time, level, event, then key=value pairs.
  * The sink is passed, never global, so cluster/ stays sans-I/O and the simulator can read the log.
- * A value with blanks is quoted. Three names always mean the same: peer= the other peer's name,
+ * dun_log() quotes and escapes each value as it needs (base/text.h), so callers pass text as it is.
+ * Three names always mean the same: peer= the other peer's name,
  * why="the cause" and remedy="what to do". scripts/check_docs refuses others in their place. */
 #ifndef DUN_BASE_LOG_H
 #define DUN_BASE_LOG_H

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/terminal.h"
+#include "base/text.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -47,6 +48,7 @@ const char *table_prose(struct dun_slice object, const char *name, char out[PROS
     if (field_string(object, name).len != 0 &&
         json_get_string(field(object, name), &scratch, &text) == DUN_OK)
         table_safe_text(&safe, text);
+    safe.len = dun_text_start(dun_buf_view(&safe), PROSE_SIZE - 1).len;
     dun_buf_byte(&safe, '\0');
     (void)snprintf(out, PROSE_SIZE, "%s", (const char *)safe.data);
     dun_buf_deinit(&scratch);
@@ -91,12 +93,13 @@ void table_add(struct table *t, struct dun_slice json)
 
 void table_addf(struct table *t, const char *format, ...)
 {
-    char text[256];
+    enum { CELL_MAX = 255, CHARACTER_MAX = 4 };
+    char text[CELL_MAX + CHARACTER_MAX];
     va_list args;
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    table_add(t, dun_slice_str(text));
+    table_add(t, dun_text_start(dun_slice_str(text), CELL_MAX));
 }
 
 struct table table_begin(const char *heads)

@@ -7,6 +7,7 @@
 #include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
+#include "base/text.h"
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_api.h"
 #include "cmd/dunlind/config/config_backend.h"
@@ -82,13 +83,20 @@ static void on_name_taken(void *ctx, const char *addr)
 
 /* ---- running ---- */
 
+static void print_message(const char *prefix, struct dun_slice text)
+{
+    char line[DUN_LOG_ENCODED_MAX];
+    (void)dun_text_escape(&text, DUN_TEXT_LINES, line, sizeof line);
+    fprintf(stderr, "dunlind: %s%s\n", prefix, line);
+}
+
 static void report_error(const char *event, struct dun_slice why)
 {
     if (dun_log_is_encoded())
         dun_log(&dun_log_stderr, DUN_LOG_ERROR, "%s why=\"%.*s\"", event, (int)why.len,
                 (const char *)why.data);
     else
-        fprintf(stderr, "dunlind: %.*s\n", (int)why.len, (const char *)why.data);
+        print_message("", why);
 }
 
 static int fail(dun_err e, const char *why)
@@ -505,10 +513,8 @@ fail_feed:
 
 static void tell(const char *prefix, const struct dun_buf *lines)
 {
-    for (struct dun_slice rest = dun_buf_view(lines); rest.len > 0;) {
-        struct dun_slice line = dun_slice_take(&rest, '\n');
-        fprintf(stderr, "dunlind: %s%.*s\n", prefix, (int)line.len, (const char *)line.data);
-    }
+    for (struct dun_slice rest = dun_buf_view(lines); rest.len > 0;)
+        print_message(prefix, dun_slice_take(&rest, '\n'));
 }
 
 static int configure(struct config *c, const struct command_line *cl)

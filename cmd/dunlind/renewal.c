@@ -81,12 +81,10 @@ static void note_applied(struct renewal *r, enum renew_kind kind, const struct r
     r->waits[kind] = (struct renewal_wait){0};
 }
 
-static void note_refused(struct renewal *r, enum renew_kind kind, char why[CONFIG_WHY_MAX])
+static void note_refused(struct renewal *r, enum renew_kind kind, const char why[CONFIG_WHY_MAX])
 {
     struct renewal_wait *w = &r->waits[kind];
     DUN_ASSERT(why[0] != '\0');
-    for (char *p = why; (p = strchr(p, '"')) != NULL;)
-        *p = '\''; /* the value is in quotes itself */
     if (w->ticks < RENEWAL_PATIENCE || strcmp(w->told, why) == 0) return;
     memcpy(w->told, why, sizeof w->told);
     dun_log(r->log, DUN_LOG_ERROR,

@@ -1,10 +1,12 @@
 /* tests/fuzz/fuzz_log_json.c: any text as a value in a JSON log line. The first two bytes say how
  * much padding comes before it, so that the end of the line falls anywhere.
- * Claims: the line is one valid object; the text adds no member; valid text comes back as it was. */
+ * Claims: the line is one valid object; the text adds no member; the text can be recovered. */
+#include "base/text.h"
 #include "tests/fuzz/fuzz.h"
 #include "transport/codec/json.h"
 #include "transport/codec/log_json.h"
-#include "transport/codec/utf8.h"
+
+#include <stdlib.h>
 
 __attribute__((format(printf, 2, 3))) static void encode_line(char *out, const char *fmt, ...)
 {
@@ -20,7 +22,21 @@ static void check_text(struct dun_slice value, struct dun_slice text)
     struct dun_slice decoded;
     dun_err e = json_get_string(value, &scratch, &decoded);
     DUN_ASSERT(e == DUN_OK);
-    DUN_ASSERT(!utf8_valid(text) || dun_slice_eq(decoded, text));
+    struct dun_buf bytes = {0};
+    for (size_t i = 0; i < decoded.len; i++) {
+        if (dun_slice_starts(dun_slice(decoded.data + i, decoded.len - i), "\\x")) {
+            DUN_ASSERT(i + 3 < decoded.len);
+            const char digits[] = {(char)decoded.data[i + 2], (char)decoded.data[i + 3], '\0'};
+            dun_buf_byte(&bytes, (uint8_t)strtoul(digits, NULL, 16));
+            i += 3;
+        } else if (decoded.data[i] == '\0') {
+            dun_buf_str(&bytes, DUN_TEXT_NUL);
+        } else {
+            dun_buf_byte(&bytes, decoded.data[i]);
+        }
+    }
+    DUN_ASSERT(dun_slice_eq(dun_buf_view(&bytes), text));
+    dun_buf_deinit(&bytes);
     dun_buf_deinit(&scratch);
 }
 

@@ -2,8 +2,8 @@
 #include "transport/codec/log_json.h"
 
 #include "base/assert.h"
-#include "base/terminal.h"
-#include "transport/codec/utf8.h"
+#include "base/log_fields.h"
+#include "base/text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,6 @@
 #define TRUNCATED_END ",\"truncated\":true}"
 
 enum {
-    FORMAT_MAX = 1024,
     /* The rest is kept for a closing quote and the end of the object. */
     MEMBERS_MAX = DUN_LOG_ENCODED_MAX - 1 - sizeof TRUNCATED_END
 };
@@ -21,10 +20,6 @@ static const char *const own_names[] = {"time", "level", "event", "truncated"};
 static const char *const text_names[] = {"boot", "code", "commit", "from", "keys"};
 
 struct line {
-    char format[FORMAT_MAX];
-    va_list args;
-    /* The line as text. Its JSON is longer, so a text that is cut here never fits there. */
-    char text[DUN_LOG_ENCODED_MAX];
     char *out;
     size_t len;
     bool truncated;
@@ -37,30 +32,6 @@ static bool is_among(struct dun_slice name, const char *const *names, size_t cou
     return false;
 }
 
-/* Returns how much of the text comes from the format before @at. */
-static size_t text_offset(struct line *l, char *at)
-{
-    char kept = *at;
-    va_list args;
-    *at = '\0';
-    va_copy(args, l->args);
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* the compiler has checked the whole format */
-    int len = vsnprintf(NULL, 0, l->format, args);
-#pragma GCC diagnostic pop
-    va_end(args);
-    *at = kept;
-    return (size_t)len < sizeof l->text ? (size_t)len : strlen(l->text);
-}
-
-/* Returns the text that the part of the format between @from and @to has produced. */
-static struct dun_slice text_of(struct line *l, char *from, char *to)
-{
-    if (memchr(from, '%', (size_t)(to - from)) == NULL) return dun_slice(from, (size_t)(to - from));
-    size_t start = text_offset(l, from);
-    return dun_slice(l->text + start, text_offset(l, to) - start);
-}
-
 static void put_bytes(struct line *l, struct dun_slice bytes)
 {
     if (l->len + bytes.len > MEMBERS_MAX) l->truncated = true;
@@ -71,21 +42,9 @@ static void put_bytes(struct line *l, struct dun_slice bytes)
 
 static void put_escaped(struct line *l, struct dun_slice text)
 {
-    while (text.len > 0 && !l->truncated) {
-        char escape[16] = "";
-        uint32_t code = text.data[0];
-        size_t len = utf8_char(text.data, text.len);
-        if (len == 0) {
-            len = 1;
-            (void)snprintf(escape, sizeof escape, "\\ufffd");
-        } else if (code == '"' || code == '\\') {
-            (void)snprintf(escape, sizeof escape, "\\%c", (int)code);
-        } else if (code < ' ' || dun_terminal_control_at(text, &code) != 0) {
-            (void)snprintf(escape, sizeof escape, "\\u%04x", code);
-        }
-        put_bytes(l, escape[0] != '\0' ? dun_slice_str(escape) : dun_slice(text.data, len));
-        text = dun_slice(text.data + len, text.len - len);
-    }
+    if (l->truncated) return;
+    l->len += dun_text_escape(&text, DUN_TEXT_JSON, l->out + l->len, MEMBERS_MAX + 1 - l->len);
+    l->truncated = text.len > 0;
 }
 
 /* A string may be cut short. A name or a number is written whole or not at all. */
@@ -106,50 +65,25 @@ static void put_member(struct line *l, const char *prefix, struct dun_slice name
     }
 }
 
-/* Returns true if the format between @from and @to is a plain decimal integer. */
-static bool is_integer_format(const char *from, const char *to)
+static void put_field(struct line *l, const struct dun_log_field *f)
 {
-    if (*from != '%') return to - from == 1 && *from >= '0' && *from <= '9';
-    const char *conversion = from + 1 + strspn(from + 1, "lz");
-    return conversion + 1 == to && (*conversion == 'u' || *conversion == 'd');
-}
-
-/* Writes the field whose format begins at @at, and returns the end of that format. */
-static char *put_field(struct line *l, char *at)
-{
-    char *equals = at + strcspn(at, "= ");
-    if (*equals != '=') {
-        char *end = at + strlen(at);
-        put_member(l, "", dun_slice_str("rest"), text_of(l, at, end), false);
-        return end;
-    }
-    bool quoted = equals[1] == '"';
-    char *from = equals + 1 + quoted;
-    char *to = from + strcspn(from, quoted ? "\"" : " ");
-    struct dun_slice name = text_of(l, at, equals);
-    bool is_number = !quoted && is_integer_format(from, to) &&
-                     !is_among(name, text_names, DUN_COUNT(text_names));
-    put_member(l, is_among(name, own_names, DUN_COUNT(own_names)) ? "field_" : "", name,
-               text_of(l, from, to), is_number);
-    return to + (*to == '"');
+    bool is_number = f->is_integer && !is_among(f->name, text_names, DUN_COUNT(text_names));
+    put_member(l, is_among(f->name, own_names, DUN_COUNT(own_names)) ? "field_" : "",
+               f->name.len > 0 ? f->name : dun_slice_str("rest"), f->value, is_number);
 }
 
 void log_json_encode(char out[DUN_LOG_ENCODED_MAX], const char *time, enum dun_log_level level,
                      const char *fmt, va_list args)
 {
     struct line l = {.out = out};
-    va_copy(l.args, args);
-    (void)vsnprintf(l.text, sizeof l.text, fmt, args);
-    /* Of a format that is too long only the event is kept, since a cut could split a conversion. */
-    bool fits = strlen(fmt) < sizeof l.format;
-    (void)snprintf(l.format, sizeof l.format, "%.*s", (int)strcspn(fmt, fits ? "" : " "), fmt);
-    char *at = l.format + strcspn(l.format, " ");
+    struct dun_log_fields fields;
+    dun_log_fields_init(&fields, fmt, args);
     put_member(&l, "", dun_slice_str("time"), dun_slice_str(time), false);
     put_member(&l, "", dun_slice_str("level"), dun_slice_str(dun_log_level_name(level)), false);
-    put_member(&l, "", dun_slice_str("event"), text_of(&l, l.format, at), false);
-    while (*at != '\0' && !l.truncated)
-        at = put_field(&l, at + strspn(at, " "));
-    va_end(l.args);
+    put_member(&l, "", dun_slice_str("event"), fields.event, false);
+    for (struct dun_log_field f; !l.truncated && dun_log_fields_next(&fields, &f);)
+        put_field(&l, &f);
+    dun_log_fields_deinit(&fields);
     (void)snprintf(out + l.len, DUN_LOG_ENCODED_MAX - l.len, "%s",
-                   l.truncated || !fits ? TRUNCATED_END : "}");
+                   l.truncated || fields.lacks_fields ? TRUNCATED_END : "}");
 }

@@ -4,7 +4,7 @@
  * (2) A name has the same type in all events, as log indexes demand: a number or a string.
  *     tests/e2e/ops/json_log.mjs checks (1) and (2) for every format in the sources.
  * (3) A field that is named like one of the line's own members gets the prefix "field_".
- * (4) Invalid UTF-8 becomes U+FFFD, and whatever can control a terminal is escaped.
+ * (4) Values are escaped as DUN_TEXT_JSON says, so their bytes can be recovered.
  * (5) A line that is too long loses its end, stays valid, and has "truncated":true. */
 #ifndef DUN_TRANSPORT_CODEC_LOG_JSON_H
 #define DUN_TRANSPORT_CODEC_LOG_JSON_H

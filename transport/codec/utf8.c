@@ -1,35 +1,8 @@
-/* transport/codec/utf8.c: well-formed byte sequences, after table 3-7 of the
- * Unicode Standard: the second byte's range depends on the first. */
+/* transport/codec/utf8.c: see the header. */
 #include "transport/codec/utf8.h"
 
 #include "base/assert.h"
-
-size_t utf8_char(const uint8_t *p, size_t len)
-{
-    DUN_ASSERT(len > 0);
-    uint8_t c = p[0], lo = 0x80, hi = 0xbf;
-    size_t need;
-    if (c < 0x80) return 1;
-    if (c < 0xc2) return 0; /* a continuation byte, or an overlong form */
-    if (c < 0xe0) {
-        need = 2;
-    } else if (c < 0xf0) {
-        need = 3;
-        if (c == 0xe0) lo = 0xa0; /* overlong below */
-        if (c == 0xed) hi = 0x9f; /* surrogates above */
-    } else if (c < 0xf5) {
-        need = 4;
-        if (c == 0xf0) lo = 0x90; /* overlong below */
-        if (c == 0xf4) hi = 0x8f; /* over U+10FFFF above */
-    } else {
-        return 0;
-    }
-    if (len < need || p[1] < lo || p[1] > hi) return 0;
-    for (size_t i = 2; i < need; i++) {
-        if ((p[i] & 0xc0) != 0x80) return 0;
-    }
-    return need;
-}
+#include "base/text.h"
 
 bool utf8_valid(struct dun_slice text)
 {
@@ -80,10 +53,15 @@ struct dun_slice utf8_skip_bom(struct dun_slice text)
 
 void utf8_for_log(struct dun_slice text, char *out, size_t size)
 {
-    size_t n = text.len < size ? text.len : size - 1;
-    for (size_t i = 0; i < n; i++) {
-        uint8_t c = text.data[i];
-        out[i] = c == '"' ? '\'' : c < ' ' || c > '~' || c == '\\' ? '?' : (char)c;
+    struct dun_slice start = dun_text_start(text, size - 1);
+    size_t n = 0;
+    for (size_t i = 0; i < start.len; i++) {
+        if (start.data[i] != '\0') {
+            out[n++] = (char)start.data[i];
+        } else if (n + strlen(DUN_TEXT_NUL) < size) {
+            n = (size_t)(stpcpy(out + n, DUN_TEXT_NUL) - out);
+            start = dun_text_start(start, i + size - n); /* less room is left */
+        }
     }
     out[n] = '\0';
 }

@@ -6,21 +6,19 @@
 #define DUN_TRANSPORT_CODEC_UTF8_H
 
 #include "base/slice.h"
+#include "base/utf8_char.h"
 
 /* True for well-formed UTF-8 (RFC 3629): no overlong forms, no surrogates,
  * nothing above U+10FFFF, no cut character at the end. Empty is valid. */
 bool utf8_valid(struct dun_slice text);
-
-/* Length of the well-formed character at @p, which has @len > 0 bytes behind
- * it; 0 when it is malformed or cut. */
-size_t utf8_char(const uint8_t *p, size_t len);
 
 /* Write code point @cp (not a surrogate, at most U+10FFFF); returns 1..4. */
 size_t utf8_encode(uint32_t cp, uint8_t out[4]);
 
 /* @text without the byte order mark that some editors put first. */
 struct dun_slice utf8_skip_bom(struct dun_slice text);
-/* Copies the start of @text for a message: printable ASCII without double quotes. */
+/* Copies the start of @text as a C string for dun_log(), which escapes it. A NUL becomes
+ * DUN_TEXT_NUL, so the copy may be invalid UTF-8. */
 void utf8_for_log(struct dun_slice text, char *out, size_t size);
 
 #endif

@@ -3,9 +3,9 @@
 #include "transport/kafka/report.h"
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/prom.h"
-#include "transport/codec/utf8.h"
 
 #include <stdio.h>
 
@@ -220,13 +220,8 @@ static void why_of(const struct kafka_status *s, char *out, size_t size)
 static void write_text(struct json_obj *o, const char *name, const char *text)
 {
     char clean[sizeof((struct kafka_status *)0)->why];
-    bool valid = utf8_valid(dun_slice_str(text));
-    size_t n = 0;
-    for (; text[n] != '\0' && n + 1 < sizeof clean; n++) {
-        unsigned char c = (unsigned char)text[n];
-        clean[n] = c < ' ' || (c >= 0x80 && !valid) ? '?' : text[n];
-    }
-    clean[n] = '\0';
+    struct dun_slice rest = dun_slice_str(text);
+    (void)dun_text_escape(&rest, DUN_TEXT_LINE, clean, sizeof clean);
     json_obj_str(o, name, clean);
 }
 

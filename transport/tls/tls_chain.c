@@ -2,7 +2,9 @@
 #include "transport/tls/tls_chain.h"
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "base/clock.h"
+#include "base/text.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -56,21 +58,29 @@ int64_t tls_certificate_end_s(const X509 *cert)
     return tls_time_s(X509_get0_notAfter(cert));
 }
 
-/* The text goes into JSON and between the quotes of a log line. */
-static void make_printable(char *text)
+/* The text goes into JSON, so it must be valid UTF-8. */
+static void copy_text(struct dun_slice text, char *out, size_t size)
 {
-    for (unsigned char *c = (unsigned char *)text; *c != '\0'; c++)
-        if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\') *c = '?';
+    (void)dun_text_escape(&text, DUN_TEXT_LINE, out, size);
 }
 
+/* X509_NAME_oneline() has the same form, but escapes all that is not ASCII. */
 void tls_name_text(const X509_NAME *name, char out[TLS_SUBJECT_MAX])
 {
-    char *all = X509_NAME_oneline(name, NULL, 0);
-    const char *shown = all == NULL || all[0] == '\0' ? "no subject" : all;
-    const char *common = strstr(shown, "/CN=");
-    (void)snprintf(out, TLS_SUBJECT_MAX, "%s", common != NULL ? common : shown);
-    make_printable(out);
-    OPENSSL_free(all);
+    struct dun_buf text = {0};
+    int common = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
+    for (int i = common < 0 ? 0 : common;
+         i < X509_NAME_entry_count(name) && text.len < TLS_SUBJECT_MAX; i++) {
+        const X509_NAME_ENTRY *entry = X509_NAME_get_entry(name, i);
+        unsigned char *value = NULL;
+        int len = ASN1_STRING_to_UTF8(&value, X509_NAME_ENTRY_get_data(entry));
+        dun_buf_printf(&text, "/%s=", OBJ_nid2sn(OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry))));
+        if (len > 0) dun_buf_add(&text, value, (size_t)len);
+        OPENSSL_free(value);
+    }
+    copy_text(text.len > 0 ? dun_buf_view(&text) : dun_slice_str("no subject"), out,
+              TLS_SUBJECT_MAX);
+    dun_buf_deinit(&text);
 }
 
 void tls_certificate_subject(const X509 *cert, char out[TLS_SUBJECT_MAX])
@@ -111,8 +121,10 @@ static struct tls_chain *create_chain(const char *path, size_t links_max)
 {
     struct tls_chain *c = dun_calloc(1, sizeof *c + links_max * sizeof c->links[0]);
     size_t len = strlen(path), cut = len < sizeof c->path ? 0 : len - sizeof c->path + sizeof "...";
-    (void)snprintf(c->path, sizeof c->path, "%s%s", cut > 0 ? "..." : "", path + cut);
-    make_printable(c->path);
+    while (cut > 0 && ((uint8_t)path[cut] & 0xc0) == 0x80) /* within a character */
+        cut++;
+    char *rest = stpcpy(c->path, cut > 0 ? "..." : "");
+    copy_text(dun_slice_str(path + cut), rest, sizeof c->path - (size_t)(rest - c->path));
     return c;
 }
 

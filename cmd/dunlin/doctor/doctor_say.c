@@ -2,6 +2,7 @@
 #include "cmd/dunlin/doctor/doctor.h"
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "transport/codec/json_obj.h"
 
 #include <stdarg.h>
@@ -11,14 +12,14 @@ void doctor_say(struct doctor *d, enum doctor_result r, const char *check, const
                 const char *fmt, ...)
 {
     static const char *const names[] = {"ok", "warn", "fail"};
-    char text[1200];
+    char raw[1200], text[sizeof raw];
     va_list args;
     DUN_ASSERT((r == DOCTOR_OK) == (remedy == NULL));
     va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args);
+    (void)vsnprintf(raw, sizeof raw, fmt, args);
     va_end(args);
-    for (char *p = text; *p != '\0'; p++)
-        if ((unsigned char)*p < ' ') *p = ' '; /* one finding, one line */
+    struct dun_slice rest = dun_slice_str(raw);
+    (void)dun_text_escape(&rest, DUN_TEXT_LINE, text, sizeof text);
     if (r > d->worst) d->worst = r;
     if (!d->json) {
         printf("%-4s  %-13s  %s%s%s\n", names[r], check, text,

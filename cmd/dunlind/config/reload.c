@@ -148,15 +148,9 @@ static void compare(const struct config *used, const struct config *next,
 static void log_lines(const struct dun_log *log, enum dun_log_level level, const char *event,
                       const struct dun_buf *lines)
 {
-    char line[CONFIG_WHY_MAX + 256];
     for (struct dun_slice rest = dun_buf_view(lines); rest.len > 0;) {
-        struct dun_slice one = dun_slice_take(&rest, '\n');
-        size_t len = one.len < sizeof line ? one.len : sizeof line - 1;
-        memcpy(line, one.data, len);
-        line[len] = '\0';
-        for (char *p = line; *p != '\0'; p++)
-            if (*p == '"') *p = '\''; /* the value is in quotes itself */
-        dun_log(log, level, "%s why=\"%s\"", event, line);
+        struct dun_slice line = dun_slice_take(&rest, '\n');
+        dun_log(log, level, "%s why=\"%.*s\"", event, (int)line.len, (const char *)line.data);
     }
 }
 

@@ -48,7 +48,7 @@ story('errors at the start are JSON too, whatever text they quote', async () => 
   };
   const fault = await faultOf('é" user="x","level":"info\\377\\033');
   assert.deepEqual(Object.keys(fault), ['time', 'level', 'event', 'why']);
-  assert.ok(fault.why.startsWith('é" user="x","level":"info\ufffd\u001b: '), fault.why);
+  assert.ok(fault.why.startsWith('é" user="x","level":"info\\xff\u001b: '), fault.why);
   for (const letter of ['a', '"', '€']) assert.equal((await faultOf(letter.repeat(5000))).truncated, true);
   const refused = await run(dunlind, [...AS_JSON, '--dev', '--restored']).exited;
   assert.equal(entriesOf(refused.stderr)[0].event, 'fatal');

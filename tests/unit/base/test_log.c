@@ -68,10 +68,36 @@ static void outside_text_cannot_forge_a_line(void **state)
     struct sink s = {0};
     struct dun_log log = {keep, &s, DUN_LOG_DEBUG};
     dun_log(&log, DUN_LOG_INFO, "peer name=%s", "evil\n2026 error fake\r\t\x1b[31mred\x01");
-    assert_string_equal(s.line, "peer name=evil 2026 error fake   [31mred ");
+    assert_string_equal(
+        s.line, "peer name=\"evil\\u000a2026 error fake\\u000d\\u0009\\u001b[31mred\\u0001\"");
     for (int c = 1; c < 0x20; c++) {
+        char expected[16];
+        (void)snprintf(expected, sizeof expected, "\\u%04x", c);
         dun_log(&log, DUN_LOG_INFO, "%c", c);
-        assert_string_equal(s.line, " ");
+        assert_string_equal(s.line, expected);
+    }
+}
+
+static void outside_text_cannot_forge_a_field(void **state)
+{
+    (void)state;
+    struct sink s = {0};
+    struct dun_log log = {keep, &s, DUN_LOG_DEBUG};
+    dun_log(&log, DUN_LOG_INFO, "e user=\"%s\" dir=%s/%d n=%s", "ü\" a=\\\xff", "my data", 7, "");
+    assert_string_equal(s.line, "e user=\"ü\\\" a=\\\\\\xff\" dir=\"my data/7\" n=");
+}
+
+static void a_cut_value_keeps_whole_characters_and_its_quote(void **state)
+{
+    (void)state;
+    struct sink s = {0};
+    struct dun_log log = {keep, &s, DUN_LOG_DEBUG};
+    char text[3001] = "";
+    for (int i = 0; i < 1000; i++)
+        strcat(text, "北");
+    for (int pad = 0; pad < 3; pad++) {
+        dun_log(&log, DUN_LOG_INFO, "e a=\"%*s%s\" b=1", pad, "", text);
+        assert_string_equal(s.line + strlen(s.line) - strlen("北\""), "北\"");
     }
 }
 
@@ -224,6 +250,8 @@ int main(void)
         cmocka_unit_test(what_is_below_the_level_is_not_written),
         cmocka_unit_test(no_log_is_a_log),
         cmocka_unit_test(outside_text_cannot_forge_a_line),
+        cmocka_unit_test(outside_text_cannot_forge_a_field),
+        cmocka_unit_test(a_cut_value_keeps_whole_characters_and_its_quote),
         cmocka_unit_test(utf8_passes_through),
         cmocka_unit_test(a_long_line_is_cut_not_overrun),
         cmocka_unit_test(stderr_lines_have_time_level_and_one_newline),

@@ -14,11 +14,8 @@ static void log_warning(struct hub *h, const struct hub_warning *w, struct dun_s
         at++;
     at->kind = w;
     if (!dun_log_due(&at->logged, h->now_ms, every_ms)) return;
-    char text[DUN_CHANNEL_MAX + 1] = "";
-    for (size_t i = 0; i < subject.len && i < DUN_CHANNEL_MAX; i++) {
-        uint8_t byte = subject.data[i];
-        text[i] = (char)(byte < ' ' || byte > '~' || byte == '"' || byte == '\\' ? '?' : byte);
-    }
+    char text[DUN_CHANNEL_MAX + 1];
+    utf8_for_log(subject, text, sizeof text);
     dun_log(h->ops.log, DUN_LOG_WARN, "%s %s=\"%s\" why=\"%s\" remedy=\"%s\"", w->event, w->key,
             text, w->why, w->remedy);
 }

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/codec/utf8.h"
 #include "transport/hub/conn/session_io.h"
 
 #include <sodium.h>
@@ -114,11 +115,8 @@ static void log_full(struct budget *b, const struct budget_payer *payer, uint64_
                      uint64_t now_ms)
 {
     if (!dun_log_due(&b->logged, now_ms, LOG_EVERY_MS)) return;
-    char user[LOG_USER_MAX + 1] = "", ip[DUN_IP_TEXT_MAX + 1];
-    for (size_t i = 0; i < payer->user.len && i < LOG_USER_MAX; i++) {
-        uint8_t byte = payer->user.data[i];
-        user[i] = (char)(byte < ' ' || byte > '~' || byte == '"' || byte == '\\' ? '?' : byte);
-    }
+    char user[LOG_USER_MAX + 1], ip[DUN_IP_TEXT_MAX + 1];
+    utf8_for_log(payer->user, user, sizeof user);
     dun_log(b->log, DUN_LOG_WARN,
             "edge_channels_full user=\"%s\" from=%s user_bytes=%llu open_bytes=%llu max_bytes=%llu "
             "why=\"this edge's budget has no room for this user's channels\" "

@@ -76,7 +76,7 @@ static void a_user_pays_while_its_channels_linger(void **state)
     (void)state;
     assert_int_equal(fill(user("a\"\nb"), 0, 0), OPEN_TO_ALL);
     assert_int_equal(fill(user("a\"\nb"), 0, 0), OPEN_TO_ALL); /* it may come back to them */
-    fx_has(logged, "edge_channels_full user=\"a??b\"");
+    fx_has(logged, "edge_channels_full user=\"a\\\"\\u000ab\"");
     assert_int_equal(log_count, 1);
     budget_tick(&budget, BUDGET_LINGER_MS - 1);
     assert_int_equal(fill(user("a\"\nb"), 1000, BUDGET_LINGER_MS - 1), 0);
