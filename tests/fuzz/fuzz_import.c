@@ -1,12 +1,13 @@
 /* tests/fuzz/fuzz_import.c: configurations of Centrifugo in JSON, YAML and TOML, environment files,
  * and Helm values with their Secrets.
  * Claims: a text is read, or refused with a reason; the result is YAML with as many nodes as were
- * written; a note is one line of ASCII; the chart's values and Secret are YAML. Mode byte: the
+ * written; a note is one line of UTF-8; the chart's values and Secret are YAML. Mode byte: the
  * name of the first file, and whether a loss is accepted. A NUL in a file that is not UTF-16 begins
  * the next file. */
 #include "tests/fuzz/fuzz.h"
 
 #include "cmd/dunlin/import/import_chart.h"
+#include "transport/codec/utf8.h"
 
 static char *const variables[] = {(char[]){"CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE=true"},
                                   (char[]){"CENTRIFUGO_LOG_LEVEL=warn"}, NULL};
@@ -20,8 +21,9 @@ static void check_result(const struct import *im)
     DUN_ASSERT(again.count == im->result.tree.count);
     for (int kind = 0; kind < NOTE_KINDS; kind++) {
         const struct dun_buf *notes = &im->source.notes[kind];
+        DUN_ASSERT(utf8_valid(dun_buf_view(notes)));
         for (size_t i = 0; i < notes->len; i++)
-            DUN_ASSERT(notes->data[i] == '\n' || (notes->data[i] >= ' ' && notes->data[i] <= '~'));
+            DUN_ASSERT(notes->data[i] == '\n' || (notes->data[i] >= ' ' && notes->data[i] != 0x7f));
     }
     import_tree_deinit(&again);
     dun_buf_deinit(&yaml);

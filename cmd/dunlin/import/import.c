@@ -118,7 +118,10 @@ static void check_result(struct source *s, struct dun_slice yaml)
     dun_buf_byte(&said, '\0');
     for (char *rest = (char *)said.data, *line; (line = strsep(&rest, "\n")) != NULL;) {
         if (strncmp(line, "dunlind: ", 9) != 0 || strncmp(line + 9, "warning: ", 9) == 0) continue;
-        if (strstr(line, "has under 16 bytes") != NULL) continue; /* noted under its old name */
+        /* These are noted under their old names. */
+        if (strstr(line, "has under 16 bytes") != NULL ||
+            strstr(line, "token.audience: is required") != NULL)
+            continue;
         line += 9;
         if (strncmp(line, "/dev/stdin", 10) == 0) line += strcspn(line, " ") + 1;
         source_note(s, NOTE_REFUSED, "dunlind refuses", "%s", line);
@@ -128,13 +131,17 @@ static void check_result(struct source *s, struct dun_slice yaml)
 
 /* ---- printing ---- */
 
-/* Each line of the output begins with @lead. */
+/* Each line of the output begins with @lead. A command in backquotes stays on one line. */
 static void print_wrapped(FILE *to, const char *lead, struct dun_slice note)
 {
     size_t column = 0;
     (void)fprintf(to, "%s-", lead);
     while (note.len > 0) {
-        struct dun_slice word = dun_slice_take(&note, ' ');
+        const uint8_t *end = note.data[0] == '`' ? memchr(note.data + 1, '`', note.len - 1) : NULL;
+        size_t command = end == NULL ? 0 : (size_t)(end - note.data);
+        struct dun_slice word = note;
+        note = dun_slice(note.data + command, note.len - command);
+        word.len = command + dun_slice_take(&note, ' ').len;
         if (column > 0 && column + word.len > COLUMNS) {
             (void)fprintf(to, "\n%s ", lead);
             column = 0;

@@ -100,7 +100,6 @@ static uint64_t import_headers(struct channels *c, const struct tree_node *n, co
     return digest;
 }
 
-/* Version 6 replaces ${CENTRIFUGO_VAR_NAME} in the values, as dunlind does. */
 static uint64_t import_static_headers(struct channels *c, const struct tree_node *map)
 {
     uint64_t digest = 0;
@@ -327,9 +326,7 @@ static void import_history(struct channels *c, struct place at)
     for (size_t i = 0; i < DUN_COUNT(flags); i++)
         import_flag(c, at, flags[i], kept);
     if (kept && !source_bool(c->s, find_option(c, at, "force_recovery")))
-        note_at(c, NOTE_DIFFERS, size,
-                "causes a warning, because clients do not resume from this history by themselves; "
-                "add force_recovery: true, or force_recovery: false if that is intended");
+        result_false(c->r, ".force_recovery"); /* Dunlin's default is true */
     if (source_text(c->s, mode) != NULL) result_text(c->r, ".force_recovery_mode", mode->text);
 }
 

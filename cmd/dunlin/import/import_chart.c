@@ -44,7 +44,51 @@ static void add_entry(struct dun_buf *secret, const char *variable, struct tree_
     n->text[0] = '\0';
 }
 
-/* A ${NAME} stays in the configuration, because dunlind expands it only there. */
+/* Moves the texts between the references of @n into the Secret, as @variable_PART_1 and so on.
+ * Writes the YAML that is left into @out. Such a text is always in plain double quotes. */
+static void move_parts(const struct tree_node *n, const char *variable, struct dun_buf *secret,
+                       struct dun_buf *out)
+{
+    const char *end = n->text + strlen(n->text) - 1;
+    uint32_t count = 0;
+    dun_buf_byte(out, '"');
+    for (const char *p = n->text + 1; p < end;) {
+        size_t len = 0;
+        while (p + len < end && result_reference_at(p + len) == 0)
+            len++;
+        if (len > 0) {
+            dun_buf_printf(secret, "  %s_PART_%u: \"%.*s\"\n", variable, ++count, (int)len, p);
+            dun_buf_printf(out, "${%s_PART_%u}", variable, count);
+        } else {
+            len = result_reference_at(p);
+            dun_buf_add(out, p, len);
+        }
+        p += len;
+    }
+    dun_buf_byte(out, '"');
+}
+
+/* Moves the text of @n into the Secret, and leaves ${@variable} in its place. A reference stays in
+ * the configuration, because dunlind expands it only there. */
+static void replace_by_variable(struct result *r, struct tree_node *n, const char *variable,
+                                struct dun_buf *secret)
+{
+    struct dun_buf yaml = {0};
+    if (result_is_template(n->text)) {
+        move_parts(n, variable, secret, &yaml);
+    } else {
+        dun_buf_printf(&yaml, "\"${%s}\"", variable);
+        add_entry(secret, variable, n);
+    }
+    const struct tree_node *holder =
+        tree_add(&r->tree, NULL, dun_slice("", 0), TREE_TEXT, dun_buf_view(&yaml));
+    if (holder != NULL)
+        n->text = holder->text;
+    else
+        unlink_node(n); /* dunlind refuses so many keys, which has been noted */
+    dun_buf_deinit(&yaml);
+}
+
 static void move_secrets(struct result *r, struct dun_buf *secret)
 {
     static const char *const secrets[][2] = {
@@ -54,26 +98,15 @@ static void move_secrets(struct result *r, struct dun_buf *secret)
         {"client.tls.key_pem", "DUNLIN_CLIENT_TLS_KEY_PEM"}};
     for (size_t i = 0; i < DUN_COUNT(secrets); i++) {
         struct tree_node *n = find_node(r, secrets[i][0]);
-        if (n == NULL || result_is_template(n->text)) continue;
-        add_entry(secret, secrets[i][1], n);
-        unlink_node(n);
+        if (n == NULL) continue;
+        if (result_is_template(n->text)) {
+            /* dunlind refuses DUNLIN_ variables that it does not know. */
+            replace_by_variable(r, n, secrets[i][1] + strlen("DUNLIN_"), secret);
+        } else {
+            add_entry(secret, secrets[i][1], n);
+            unlink_node(n);
+        }
     }
-}
-
-/* Moves the text of @n into the Secret, and leaves ${@variable} in its place. */
-static void replace_by_variable(struct result *r, struct tree_node *n, const char *variable,
-                                struct dun_buf *secret)
-{
-    char reference[64];
-    if (result_is_template(n->text)) return;
-    (void)snprintf(reference, sizeof reference, "\"${%s}\"", variable);
-    add_entry(secret, variable, n);
-    const struct tree_node *holder =
-        tree_add(&r->tree, NULL, dun_slice("", 0), TREE_TEXT, dun_slice_str(reference));
-    if (holder != NULL)
-        n->text = holder->text;
-    else
-        unlink_node(n); /* dunlind refuses so many keys, which has been noted */
 }
 
 /* Not every header has a DUNLIN_ variable, so its name stays, and its value becomes a ${NAME}. */

@@ -9,13 +9,31 @@
 #include <stdio.h>
 #include <strings.h>
 
+#define VARIABLE_PREFIX "CENTRIFUGO_VAR_"
+#define CAPITAL_NAME "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+
+size_t result_reference_at(const char *text)
+{
+    if (strncmp(text, "${", 2) != 0) return 0;
+    bool is_centrifugos = strncasecmp(text + 2, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) == 0;
+    size_t len =
+        strspn(text + 2, is_centrifugos ? "abcdefghijklmnopqrstuvwxyz" CAPITAL_NAME : CAPITAL_NAME);
+    return len >= 3 && text[2 + len] == '}' ? len + strlen("${}") : 0;
+}
+
 bool result_is_template(const char *text)
 {
-    for (const char *p = strstr(text, "${"); p != NULL; p = strstr(p + 1, "${")) {
-        size_t len = strspn(p + 2, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
-        if (len >= 3 && p[2 + len] == '}') return true;
-    }
+    for (const char *p = strstr(text, "${"); p != NULL; p = strstr(p + 1, "${"))
+        if (result_reference_at(p) != 0) return true;
     return false;
+}
+
+bool result_keeps_references(const char *text)
+{
+    if (strcasestr(text, "${" VARIABLE_PREFIX) == NULL) return true;
+    for (const char *p = strstr(text, "${"); p != NULL; p = strstr(p + 1, "${"))
+        if (result_reference_at(p) == 0 || (p > text && p[-1] == '$')) return false;
+    return true;
 }
 
 /* dunlind refuses what looks like a placeholder, as a random secret may. A real one stays refused. */
@@ -94,6 +112,11 @@ void result_true(struct result *r, const char *key)
     (void)node_at(r, key, TREE_TEXT, "true");
 }
 
+void result_false(struct result *r, const char *key)
+{
+    (void)node_at(r, key, TREE_TEXT, "false");
+}
+
 void result_number(struct result *r, const char *key, uint64_t number)
 {
     char yaml[24];
@@ -122,7 +145,9 @@ void result_item(struct result *r, const char *key, struct dun_slice text)
     if (list == NULL) return;
     write_scalar(&yaml, text);
     const struct tree_node *n = list->first;
-    while (n != NULL && strcasecmp(n->text, (const char *)yaml.data) != 0)
+    int (*compare)(const char *, const char *) =
+        result_is_template((const char *)yaml.data) ? strcmp : strcasecmp;
+    while (n != NULL && compare(n->text, (const char *)yaml.data) != 0)
         n = n->next;
     if (n == NULL) (void)add_node(r, list, dun_slice("", 0), TREE_TEXT, (const char *)yaml.data);
     dun_buf_deinit(&yaml);

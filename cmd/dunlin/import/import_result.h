@@ -19,6 +19,7 @@ struct result {
  * key keeps its first value. */
 void result_text(struct result *r, const char *key, const char *text);
 void result_true(struct result *r, const char *key);
+void result_false(struct result *r, const char *key);
 void result_number(struct result *r, const char *key, uint64_t number);
 void result_duration(struct result *r, const char *key, uint64_t ms);
 /* Adds to the list @key, unless it is there in any case of letters. */
@@ -27,8 +28,12 @@ void result_item(struct result *r, const char *key, struct dun_slice text);
 bool result_pair(struct result *r, const char *key, const char *name, const char *text);
 void result_begin_namespace(struct result *r, const char *name);
 
-/* Does @text have a ${NAME} in capitals? It is passed on as such, for dunlind to expand. */
-bool result_is_template(const char *text);
+/* A reference is a ${NAME} in capitals, or a ${CENTRIFUGO_VAR_name} in any letters. It is passed on
+ * as such, for dunlind to expand. Returns the length of the one at the start of @text, or 0. */
+size_t result_reference_at(const char *text);
+bool result_is_template(const char *text); /* it has a reference */
+/* Returns false if Centrifugo replaces something in @text, and dunlind would read it otherwise. */
+bool result_keeps_references(const char *text);
 void result_print(const struct result *r, struct dun_buf *out);
 
 #endif

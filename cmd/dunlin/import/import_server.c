@@ -2,6 +2,7 @@
 #include "cmd/dunlin/import/import_map.h"
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/utf8.h"
 
@@ -224,7 +225,7 @@ static void import_tls(struct import *im, bool internal_port)
 /* Centrifugo takes entries that no browser's Origin can match. dunlind refuses them. */
 static void import_origin(struct import *im, const char *name, struct dun_slice word)
 {
-    char origin[SOURCE_NAME_MAX];
+    char origin[SOURCE_NAME_MAX], shown[SOURCE_NAME_MAX];
     (void)snprintf(origin, sizeof origin, "%.*s", (int)word.len, (const char *)word.data);
     const char *scheme_end = strstr(origin, "://");
     bool template = result_is_template(origin);
@@ -238,10 +239,11 @@ static void import_origin(struct import *im, const char *name, struct dun_slice 
                 (strchr(origin, '[') != NULL && strstr(origin, "://[") == NULL);
     if (!template && glob)
         source_note(&im->source, NOTE_FIX, name, "%s is left out; only * is special in an origin",
-                    origin);
+                    dun_text_url(dun_slice_str(origin), shown, sizeof shown));
     else if (!template && never)
         source_note(&im->source, NOTE_DIFFERS, name,
-                    "%s is left out, as no browser sends it; write SCHEME://HOST[:PORT]", origin);
+                    "%s is left out, as no browser sends it; write SCHEME://HOST[:PORT]",
+                    dun_text_url(dun_slice_str(origin), shown, sizeof shown));
     else
         result_item(&im->result, "client.allowed_origins", dun_slice_str(origin));
 }
@@ -295,6 +297,12 @@ static void import_tokens(struct import *im)
             note_at(im, NOTE_FIX, url, "is left out; set token.jwks_url to the keys of one issuer");
         else
             result_text(&im->result, "token.jwks_url", url->text);
+        if (find_top(im, "client.token.audience", "token_audience") == NULL)
+            note_at(
+                im, NOTE_REFUSED, url,
+                "these keys may also sign tokens for other applications, and Centrifugo accepts "
+                "those; set token.audience to the aud claim of your tokens, or to none if they "
+                "have no aud");
         for (size_t i = 0; i < DUN_COUNT(keys); i++)
             if (keys[i] != NULL)
                 note_at(im, NOTE_UNNEEDED, keys[i],
@@ -339,7 +347,7 @@ static void import_api(struct import *im, bool internal_port)
     import_secret(im, key, "api.key");
     if (is_open && !stays_open)
         note_at(im, NOTE_FIX, open, "the API needs a key; send api.key in the header X-API-Key");
-    bool needs_key = key == NULL && !stays_open && (is_open || clients_open);
+    bool needs_key = source_text(s, key) == NULL && !stays_open && (is_open || clients_open);
     if (needs_key) make_api_key(im);
     if (needs_key && clients_open)
         note_at(im, NOTE_DIFFERS, clients,

@@ -3,6 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/text.h"
+#include "cmd/dunlin/import/import_result.h"
 #include "cmd/units.h"
 #include "transport/codec/utf8.h"
 
@@ -27,6 +29,14 @@ bool source_accepts(struct source *s, const char *name)
     return accepted;
 }
 
+/* A note is also a comment in the result, so it must be one line that YAML allows. */
+static void add_escaped(struct dun_buf *line, const char *text)
+{
+    char piece[256];
+    for (struct dun_slice rest = dun_slice_str(text); rest.len > 0;)
+        dun_buf_add(line, piece, dun_text_escape(&rest, DUN_TEXT_LINE, piece, sizeof piece));
+}
+
 void source_note(struct source *s, enum note_kind kind, const char *name, const char *fmt, ...)
 {
     char text[1024];
@@ -37,9 +47,9 @@ void source_note(struct source *s, enum note_kind kind, const char *name, const 
     va_end(args);
     if (kind == NOTE_FIX && source_accepts(s, name)) kind = NOTE_ACCEPTED;
     struct dun_buf line = {0}, *notes = &s->notes[kind];
-    dun_buf_printf(&line, "%s: %s", name, text);
-    for (size_t i = 0; i < line.len; i++) /* a note is also a comment in the result */
-        if (line.data[i] < ' ' || line.data[i] > '~') line.data[i] = '?';
+    add_escaped(&line, name);
+    dun_buf_str(&line, ": ");
+    add_escaped(&line, text);
     dun_buf_byte(&line, '\n');
     if (notes->len == 0 || memmem(notes->data, notes->len, line.data, line.len) == NULL)
         dun_buf_slice(notes, dun_buf_view(&line));
@@ -297,8 +307,15 @@ static void note_wrong(struct source *s, const struct tree_node *n, const char *
 const char *source_text(struct source *s, const struct tree_node *n)
 {
     if (n == NULL) return NULL;
-    if (n->kind == TREE_TEXT && utf8_valid(dun_slice_str(n->text))) return n->text;
-    note_wrong(s, n, "one value in UTF-8");
+    if (n->kind != TREE_TEXT || !utf8_valid(dun_slice_str(n->text)))
+        note_wrong(s, n, "one value in UTF-8");
+    else if (!result_keeps_references(n->text))
+        source_note(
+            s, NOTE_REFUSED, source_name(s, n),
+            "is left out, because dunlind would not expand it as Centrifugo does; write one "
+            "${NAME} of letters, digits and _ for the whole value");
+    else
+        return n->text;
     return NULL;
 }
 

@@ -96,6 +96,10 @@ bool template_is_accident(const char *secret)
     bool symbol = false;
     for (const char *p = secret; *p != '\0';) {
         size_t len = placeholder_at(p, false);
+        /* No random secret has so long a name between ${ and }. */
+        if (len > CONFIG_SECRET_MIN && starts_with(p, "${") &&
+            strspn(p + 2, LETTERS DIGITS "_") == len - strlen("${}"))
+            return false;
         if (len == 0) {
             symbol |= strchr(LETTERS DIGITS "-_.:/=,{} \r\n", *p) == NULL;
             rest++;

@@ -22,7 +22,7 @@ const sample = (name) => readFileSync(new URL(`centrifugo/${name}`, import.meta.
 
 function file(name, content) {
   const path = join(scratchDir(), name);
-  writeFileSync(path, content);
+  writeFileSync(path, content, { mode: 0o600 });
   return path;
 }
 
@@ -192,6 +192,10 @@ story('what needs a change gives status 1, and is named', async () => {
     [{ history_size: 'many' }, /history_size: is left out, because it is not a whole number/],
     [{ websocket_handler_prefix: '/ws' }, /websocket_handler_prefix: only one prefix/],
     [{ tls: true, tls_cert_pem: '-----BEGIN CERTIFICATE-----' }, /tls_cert_pem: save the certificate/],
+    [{ token_jwks_public_endpoint: 'https://login.example/keys' }, /token_jwks_public_endpoint: .*set token.audience/],
+    [{ http_api: { key: '${CENTRIFUGO_VAR_api-key}' } }, /http_api.key: is left out, because dunlind would not expand/],
+    [{ http_api: { key: '$${CENTRIFUGO_VAR_key}' } }, /http_api.key: is left out, because dunlind would not expand/],
+    [{ http_api: { key: 'a-long-start-with-a-sign!${CENTRIFUGO_VAR_k}' } }, /the variable CENTRIFUGO_VAR_k is not set/],
     [{ token_jwks_public_endpoint: 'http://login.example/keys' }, /dunlind refuses: token.jwks_url: .*https/],
   ]) {
     const it = await importedJson(config);
@@ -211,6 +215,27 @@ story('the result admits nobody whom the original refused', async () => {
   const jwks = await importedJson({ token_jwks_public_endpoint: 'https://login.example/keys', token_hmac_secret_key: SECRET });
   assert.doesNotMatch(jwks.yaml, /hmac_secret/);
   assert.doesNotMatch((await importedJson({ client_insecure: true, client: { channel_limit: 9 } })).yaml, /insecure/);
+});
+
+story('a reference in any letters stays one, and the text around it stays out of the values', async () => {
+  const connect = { enabled: true, endpoint: 'http://${CENTRIFUGO_VAR_App}/c?key=hidden' };
+  const input = JSON.stringify({ http_api: { key: '${CENTRIFUGO_VAR_key}' }, client: { token: { hmac_secret_key: 'hidden"${CENTRIFUGO_VAR_key}' }, proxy: { connect } } });
+  const output = (kind) => imported(['-', '--output', kind], { input, env: { CENTRIFUGO_VAR_key: KEY, CENTRIFUGO_VAR_App: 'app' } });
+  const [config, values, secret] = [await output('config'), await output('values'), await output('secret')];
+  assert.equal(config.status, 0, config.stderr);
+  assert.match(config.yaml, /key: "\$\{CENTRIFUGO_VAR_key\}"/);
+  assert.doesNotMatch(config.yaml + values.stdout, /!literal/);
+  assert.doesNotMatch(values.stdout + values.stderr, /hidden|c1b7e3d0/);
+  assert.match(values.yaml, /hmac_secret: "\$\{TOKEN_HMAC_SECRET_PART_1\}\$\{CENTRIFUGO_VAR_key\}"/);
+  assert.match(secret.yaml, /TOKEN_HMAC_SECRET_PART_1: "hidden\\""\n[^]*BACKEND_CONNECT_URL_PART_2: "\/c\?key=hidden"/);
+});
+
+story('recovery is forced only where Centrifugo forces it', async () => {
+  const history = { history_size: 5, history_ttl: '1m' };
+  const namespaces = [{ name: 'aa', ...history }, { name: 'bb', ...history, force_recovery: false }, { name: 'cc', ...history, force_recovery: true }, { name: 'dd' }];
+  const it = await importedJson({ channel: { namespaces } });
+  assert.deepEqual([it.status, it.yaml.match(/force_recovery: .*/g)], [0, [false, false, true].map((on) => `force_recovery: ${on}`)]);
+  assert.doesNotMatch(it.stderr, /force_recovery/);
 });
 
 story('a file that cannot be read is refused with the place', async () => {
