@@ -6,6 +6,7 @@
 #include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
+#include "base/text.h"
 #include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "cmd/units.h"
@@ -38,15 +39,54 @@ const char args_local_admins[] =
 
 static const char *program = "dunlin"; /* set by args_main() */
 
+/* The options by which this command reaches its servers, and then those that give the API key. */
+static char server_options[2 * DUN_SHELL_WORD_SIZE + 32], key_options[DUN_SHELL_WORD_SIZE + 32];
+
+static void print_error(const char *text)
+{
+    char piece[1024];
+    for (struct dun_slice rest = dun_slice_str(text); rest.len > 0;) {
+        (void)dun_text_escape(&rest, DUN_TEXT_LINES, piece, sizeof piece);
+        (void)fputs(piece, stderr);
+    }
+}
+
 int args_fail(int status, const char *fmt, ...)
 {
+    char *text = NULL;
     va_list args;
     va_start(args, fmt);
-    fprintf(stderr, "%s: ", program);
-    (void)vfprintf(stderr, fmt, args);
-    fputc('\n', stderr);
+    if (vasprintf(&text, fmt, args) < 0) DUN_UNREACHABLE();
     va_end(args);
+    fprintf(stderr, "%s: ", program);
+    print_error(text);
+    fputc('\n', stderr);
+    free(text);
     return status;
+}
+
+const char *args_server_options(void)
+{
+    return server_options;
+}
+
+const char *args_key_options(void)
+{
+    return key_options;
+}
+
+static void remember_option(const struct args_opt *o, bool file, const char *value)
+{
+    char word[DUN_SHELL_WORD_SIZE], url[DUN_SHELL_WORD_SIZE];
+    size_t len = strlen(server_options);
+    if (strcmp(o->name, "api-key") == 0) {
+        (void)snprintf(key_options, sizeof key_options, " --api-key%s %s", file ? "-file" : "",
+                       file ? dun_text_shell_word(value, "FILE", word) : "KEY");
+    } else if (o->kind == OPT_TRUST || strcmp(o->name, "server") == 0) {
+        if (o->kind != OPT_TRUST) value = dun_text_url(dun_slice_str(value), url, sizeof url);
+        (void)snprintf(server_options + len, sizeof server_options - len, " --%s %s", o->name,
+                       dun_text_shell_word(value, o->kind == OPT_TRUST ? "FILE" : "URL", word));
+    }
 }
 
 static struct secret *secret_of(const struct args_opt *o)
@@ -105,21 +145,21 @@ static int complain(const struct args *a, const char *fmt, ...)
     (void)vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     int name = (int)strcspn(a->usage, " [");
-    fprintf(stderr, "%s: %s\nUsage: %s %s\nSee %s %.*s --help.\n", program, text, program, a->usage,
-            program, name, a->usage);
-    return EXIT_USAGE;
+    return args_fail(EXIT_USAGE, "%s\nUsage: %s %s\nSee %s %.*s --help.", text, program, a->usage,
+                     program, name, a->usage);
 }
 
 static int complain_unknown(const struct args *a, const char *word, size_t len)
 {
-    char typed[64];
+    char typed[64], shown[SECRET_TEXT_SHOWN_SIZE];
     size_t dashes = strspn(word, "-");
     (void)snprintf(typed, sizeof typed, "%.*s", (int)(len - dashes), word + dashes);
     for (uint32_t i = 0; i < a->opt_count; i++)
         if (spelling_is_near(typed, a->opts[i].name))
             return complain(a, "unknown option \"%.*s\"; did you mean --%s?", (int)len, word,
                             a->opts[i].name);
-    return complain(a, "unknown option \"%.*s\"%s", (int)len, word,
+    (void)snprintf(typed, sizeof typed, "%.*s", (int)len, word);
+    return complain(a, "unknown option \"%s\"%s", secret_text_shown(typed, shown),
                     a->unknown_hint != NULL ? a->unknown_hint : "");
 }
 
@@ -199,6 +239,11 @@ static int read_secret_file(const struct args_opt *o, const char *source, const 
     if (e == DUN_E_MALFORMED)
         return args_fail(EXIT_USAGE, "%s: %s is binary or UTF-16; save the secret as UTF-8 text",
                          source, name);
+    if (e != DUN_OK && !input && !secret_text_is_path(path))
+        return args_fail(EXIT_SYSTEM,
+                         "%s: cannot read the file: %s; its name is not shown, as it could be the "
+                         "secret itself",
+                         source, why);
     if (e != DUN_OK) return args_fail(EXIT_SYSTEM, "%s: cannot read %s: %s", source, path, why);
     if (text[strspn(text, " \t")] == '\0')
         return args_fail(EXIT_USAGE, "%s: the first line of %s is empty", source, name);
@@ -314,6 +359,7 @@ static bool take_option(const struct args *a, int argc, char **argv, int *at, in
                            file ? "FILE" : o->value_name);
         return false;
     }
+    remember_option(o, file, value);
     if (o->kind == OPT_SECRET) {
         *status = file ? take_file_option(o, value) : take_secret(o, value);
         return *status == EXIT_FINE;
@@ -365,10 +411,11 @@ bool args_parse(const struct args *a, int argc, char **argv, struct args_parsed 
             if (!take_option(a, argc, argv, &i, status)) return false;
         } else if (!only_words && word[0] == '-' && word[1] != '\0' &&
                    (word[1] < '0' || word[1] > '9')) {
-            *status = complain_unknown(a, word, strlen(word));
+            *status = complain_unknown(a, word, strcspn(word, "="));
             return false;
         } else if (out->word_count == a->words_max) {
-            *status = complain(a, "one argument too many: \"%s\"", word);
+            char shown[SECRET_TEXT_SHOWN_SIZE];
+            *status = complain(a, "one argument too many: \"%s\"", secret_text_shown(word, shown));
             return false;
         } else {
             out->words[out->word_count++] = word;
@@ -412,7 +459,9 @@ static int run_command(const struct args_program *p, int argc, char **argv)
             return args_fail(EXIT_USAGE, "unknown command \"%s\"; did you mean %s? See %s --help.",
                              name, known, p->name);
     }
-    if (argc >= 2) (void)args_fail(EXIT_USAGE, "unknown command \"%s\"", name);
+    char shown[SECRET_TEXT_SHOWN_SIZE];
+    if (argc >= 2)
+        (void)args_fail(EXIT_USAGE, "unknown command \"%s\"", secret_text_shown(name, shown));
     print_commands(p, stderr);
     return EXIT_USAGE;
 }

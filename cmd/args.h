@@ -89,6 +89,11 @@ bool args_parse(const struct args *a, int argc, char **argv, struct args_parsed 
 /* "PROGRAM: @fmt" on stderr; returns @status. */
 int args_fail(int status, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
+/* For a command that a message suggests, so that it reaches the same cluster: the options --server and
+ * --ca of this one, and the option for its API key. Each is quoted, and begins with a blank. */
+const char *args_server_options(void);
+const char *args_key_options(void);
+
 /* The client and admin ports of the quickstart's three peers, as values for --server. The second
  * and third are used only if the first does not respond. */
 extern const char args_local_servers[], args_local_admins[];

@@ -114,8 +114,9 @@ static int follow(struct run *r)
         if (now >= end)
             return args_fail(EXIT_UNKNOWN,
                              "%s: not done after %g s (%s). The change may still go on: "
-                             "see dunlin status, and repeat this command",
-                             r->api.command, (double)r->request->timeout_ms / 1000, r->api.why);
+                             "see dunlin status%s and repeat this command",
+                             r->api.command, (double)r->request->timeout_ms / 1000, r->api.why,
+                             args_server_options());
         (void)usleep((r->api.result.len > 0 ? POLL_MS : RETRY_MS) * 1000);
         uint64_t left_ms = end - now > RETRY_MS ? end - now : RETRY_MS;
         /* A peer has confirmed the change, so a repeat only asks how far it is. */
@@ -189,10 +190,14 @@ static void print_plan(const struct run *r)
 
 static void on_interrupt(int number)
 {
-    static const char text[] =
-        "\ndunlin: voters: the change goes on; see dunlin status, or dunlin voters cancel\n";
-    ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
-    (void)written;
+    const char *const pieces[] = {"\ndunlin: voters: the change goes on; see dunlin status",
+                                  args_server_options(),
+                                  " or dunlin voters cancel",
+                                  args_server_options(),
+                                  args_key_options(),
+                                  "\n"};
+    for (size_t i = 0; i < DUN_COUNT(pieces); i++)
+        if (write(STDERR_FILENO, pieces[i], strlen(pieces[i])) < 0) break;
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }

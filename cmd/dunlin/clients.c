@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/text.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
@@ -196,9 +197,13 @@ static int print_device(const struct args_server *s, struct dun_slice result, co
     json_obj_bool(&o, "partial", field_is_true(result, "partial"));
     json_obj_end(&o);
     int status = print_result(s, "connections", dun_buf_view(&selected), format_connections);
+    char word[DUN_SHELL_WORD_SIZE];
     if (!list.any && !s->json)
-        (void)args_fail(status, "connections: found none; dunlin sessions list --client ID also "
-                                "finds an absent device");
+        (void)args_fail(status,
+                        "connections: found none; dunlin sessions list --client %s%s%s also "
+                        "finds an absent device",
+                        dun_text_shell_word(client_id, "ID", word), args_server_options(),
+                        args_key_options());
     dun_buf_deinit(&selected);
     dun_buf_deinit(&scratch);
     return status;

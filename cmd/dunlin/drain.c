@@ -137,9 +137,10 @@ static int run_drain(struct server_api *api, struct drain_request *q)
     (void)dun_name_copy(field_string(api->result, "peer"), q->peer); /* for "@" */
     server_api_warn(api);
     if (q->undo) {
-        mover_print(api,
-                    "%s %s clients. Run dunlin rebalance to give it a share of the present ones.",
-                    q->peer, q->dry_run ? "would take" : "takes");
+        mover_print(
+            api, "%s %s clients. Run dunlin rebalance%s%s to give it a share of the present ones.",
+            q->peer, q->dry_run ? "would take" : "takes", args_server_options(),
+            args_key_options());
     } else if (has_state(api, "drained")) {
         mover_print(api, "%s is drained already.", q->peer);
     } else {

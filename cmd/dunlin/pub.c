@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/text.h"
 #include "cmd/dunlin/server_api.h"
 #include "store/pattern.h"
 #include "transport/codec/centrifuge/cmd_codes.h"
@@ -89,13 +90,14 @@ static int not_confirmed(const struct server_api *a, const char *key, int status
         dun_buf_slice(&line, error);
         print_attempts(&o, r, key);
     }
+    char word[DUN_SHELL_WORD_SIZE];
     if (status == EXIT_UNKNOWN)
         return args_fail(
             EXIT_UNKNOWN,
             "pub: outcome unknown: the message may have been published, or may still be; the last "
             "word was\n        %.*s\n"
             "        To repeat it without publishing it twice: --key %s",
-            (int)error.len, (const char *)error.data, key);
+            (int)error.len, (const char *)error.data, dun_text_shell_word(key, "KEY", word));
     if (is_about_the_message(error)) {
         struct dun_slice message = field_text(error, "message");
         struct dun_slice detail = dun_slice_str(a->detail);
@@ -226,13 +228,14 @@ static int publish_lines(struct pub_tool *t)
     }
     dun_buf_deinit(&b);
     if (status == EXIT_FINE) return EXIT_FINE;
+    char word[DUN_SHELL_WORD_SIZE];
     return args_fail(status,
                      "pub: stopped at line %" PRIu64
                      "; the lines before it are published. To go on, "
                      "give the same\n        input again with --from-line %" PRIu64
                      " --key %s. Within five minutes,\n        while the peers remember the key, "
                      "that line is not published twice",
-                     n, n, t->key);
+                     n, n, dun_text_shell_word(t->key, "KEY", word));
 }
 
 /* ---- options ---- */

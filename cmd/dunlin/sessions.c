@@ -2,6 +2,7 @@
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
 #include "cmd/dunlin/usage.h"
@@ -133,9 +134,13 @@ static int list_sessions(struct sessions_tool *t)
     json_arr_end(&rows);
     if (!t->server.json && (status == EXIT_FINE || t->count != 0))
         print_table(dun_buf_view(&all), any_lags, any_left && t->client != NULL);
+    char word[DUN_SHELL_WORD_SIZE];
     if (any_clean && t->client != NULL)
-        (void)args_fail(status, "sessions: for the filters of a clean session, run dunlin "
-                                "connections --client-id ID");
+        (void)args_fail(status,
+                        "sessions: for the filters of a clean session, run dunlin "
+                        "connections --client-id %s%s%s",
+                        dun_text_shell_word(t->client, "ID", word), args_server_options(),
+                        args_key_options());
     dun_buf_deinit(&all);
     dun_buf_deinit(&body);
     dun_buf_deinit(&result);

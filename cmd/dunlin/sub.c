@@ -209,9 +209,11 @@ static void on_postponed(void *ctx, struct client_sub *sub, uint32_t code, struc
     fprintf(stderr, "%s cannot serve %s yet: %u %.*s; trying again\n", client_url(t->client),
             t->channel, code, (int)t->line.len, (const char *)t->line.data);
     if (code == CMD_ERR_INTERNAL && !is_explained(reason))
-        fputs("The peer may lack a majority, or the channel's Kafka topic may be missing or out of "
-              "reach. dunlin status says which.\n",
-              stderr);
+        fprintf(
+            stderr,
+            "The peer may lack a majority, or the channel's Kafka topic may be missing or out of "
+            "reach. dunlin status%s says which.\n",
+            args_server_options());
 }
 
 static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,

@@ -42,7 +42,8 @@ static int forget(struct server_api *a, const char *name)
     if (status != EXIT_FINE)
         (void)args_fail(status, "voters: %s", a->why);
     else if (!a->s->json)
-        printf("%s is declared gone. The others no longer wait for it; see dunlin status.\n", name);
+        printf("%s is declared gone. The others no longer wait for it; see dunlin status%s\n", name,
+               args_server_options());
     server_api_deinit(a);
     dun_buf_deinit(&body);
     return status;

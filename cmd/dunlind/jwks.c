@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/rate.h"
+#include "base/text.h"
 #include "base/thread.h"
 #include "cmd/dunlind/config/config_token.h"
 #include "transport/client/client.h"
@@ -35,6 +36,7 @@ struct seen_token {
 
 struct jwks {
     struct jwks_config c;
+    char shown_url[CLIENT_URL_MAX + 1];
     struct client_servers servers; /* of the present request */
     uint32_t redirects;            /* that led to it */
     struct tls_trust *trust;
@@ -65,7 +67,7 @@ static void say_failure(struct jwks *j, const char *why)
     if (!j->told)
         dun_log(j->c.log, DUN_LOG_ERROR,
                 "jwks_failed url=%s why=\"%s\" remedy=\"see whether this host reaches it; %s\"",
-                j->c.url, why,
+                j->shown_url, why,
                 j->last.len > 0 ? "the old keys stay in use"
                                 : "until then clients with its tokens are asked to come back");
     j->told = true;
@@ -97,7 +99,7 @@ static const char *use(struct jwks *j, const struct client_http_result *r)
         dun_buf_slice(&j->refused, r->body);
         return no_set(r->body);
     }
-    if (!same || j->told) dun_log(j->c.log, DUN_LOG_INFO, "jwks_loaded url=%s", j->c.url);
+    if (!same || j->told) dun_log(j->c.log, DUN_LOG_INFO, "jwks_loaded url=%s", j->shown_url);
     j->told = false;
     j->last.len = 0;
     dun_buf_slice(&j->last, r->body);
@@ -133,14 +135,15 @@ static const char *follow(struct jwks *j, const struct client_http_result *r)
 {
     struct dun_buf url = {0};
     struct client_servers next;
+    char shown[CLIENT_URL_MAX / 2];
     resolve_location(r->url, r->location, &url);
     const char *why = token_url_fault((const char *)url.data, &next);
     if (j->servers.list[0].tls && strncmp((const char *)url.data, "http:", 5) == 0)
         why = "that leads from https to http";
     if (why == NULL && j->redirects == REDIRECTS_MAX) why = "that is one redirect too many";
     if (why != NULL)
-        (void)snprintf(j->why, sizeof j->why, "it redirects to %s: %s", (const char *)url.data,
-                       why);
+        (void)snprintf(j->why, sizeof j->why, "it redirects to %s: %s",
+                       dun_text_url(dun_slice(url.data, url.len - 1), shown, sizeof shown), why);
     dun_buf_deinit(&url);
     if (why != NULL) return j->why;
     j->servers = next;
@@ -238,6 +241,7 @@ struct jwks *jwks_start(const struct jwks_config *c)
 {
     struct jwks *j = dun_calloc(1, sizeof *j);
     j->c = *c;
+    (void)dun_text_url(dun_slice_str(c->url), j->shown_url, sizeof j->shown_url);
     j->trust = tls_trust_create(c->ca_file, "token.jwks_ca_file");
     j->seen = dun_calloc(SEEN_SLOTS, sizeof *j->seen);
     crypto_shorthash_keygen(j->hash_key);

@@ -2,9 +2,11 @@
 #include "cmd/dunlind/keys.h"
 
 #include "base/alloc.h"
+#include "base/text.h"
 #include "cmd/dunlind/config/config_tls.h"
 #include "cmd/dunlind/fingerprint.h"
 #include "cmd/dunlind/jwks.h"
+#include "transport/client/client_servers.h"
 
 #include <stdio.h>
 
@@ -51,13 +53,19 @@ static void apply_settings(struct keys *k, const struct config *c)
     loop_reload(k->loop, &lc);
 }
 
+static const char *shown_url(const struct keys *k, char out[CLIENT_URL_MAX + 1])
+{
+    return dun_text_url(dun_slice_str(k->reloader.running->jwks_url), out, CLIENT_URL_MAX + 1);
+}
+
 static void log_left_out(void *ctx, const char *which, const char *why, bool routine)
 {
     const struct keys *k = ctx;
+    char url[CLIENT_URL_MAX + 1];
     dun_log(k->log, routine ? DUN_LOG_INFO : DUN_LOG_WARN,
             "jwks_key_unused url=%s why=\"%s is left out: %s\" remedy=\"if it signs your tokens, "
             "publish another key\"",
-            k->reloader.running->jwks_url, which, why);
+            shown_url(k, url), which, why);
 }
 
 /* The thread of jwks.c. */
@@ -65,6 +73,7 @@ static bool on_key_set(void *ctx, struct dun_slice json)
 {
     struct keys *k = ctx;
     struct jwt_keyring set = {0};
+    char url[CLIENT_URL_MAX + 1];
     dun_err e = jwt_keyring_add_set(&set, json, (struct jwt_key_report){log_left_out, k});
     /* Before its first key a provider has nothing to withdraw; it is still starting. */
     if (e != DUN_OK || (set.count == 0 && atomic_load(&k->set_version) == 0)) return false;
@@ -72,7 +81,7 @@ static bool on_key_set(void *ctx, struct dun_slice json)
         dun_log(k->log, DUN_LOG_WARN,
                 "jwks_empty url=%s why=\"the provider has withdrawn its keys, so its tokens are "
                 "refused\" remedy=\"publish a signing key there\"",
-                k->reloader.running->jwks_url);
+                shown_url(k, url));
     pthread_mutex_lock(&k->settings_lock);
     jwt_keyring_deinit(&k->key_set);
     k->key_set = set;

@@ -5,6 +5,7 @@
 #include "cmd/dunlind/config/config_check.h"
 #include "cmd/dunlind/config/config_secret.h"
 #include "cmd/dunlind/config/schema.h"
+#include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "transport/codec/log_json.h"
 
@@ -91,12 +92,20 @@ static const struct {
 
 _Static_assert(DUN_COUNT(option_keys) == OPTIONS_KEYS, "each has a value");
 
-/* getopt has complained about @word already. */
-static void suggest_option(const char *word)
+/* getopt's own messages would repeat the whole of --api-key=SECRET. */
+static void complain_of_option(const char *word, bool lacks_value)
 {
     char typed[64];
-    word += strspn(word, "-");
-    (void)snprintf(typed, sizeof typed, "%.*s", (int)strcspn(word, "="), word);
+    int dashes = (int)strspn(word, "-"), len = (int)strcspn(word, "=");
+    if (optopt > 0 && optopt < OPT_CONFIG)
+        (void)fprintf(stderr, "dunlind: invalid option -- '%c'\n", optopt);
+    else if (optopt != 0)
+        (void)fprintf(stderr, "dunlind: option '%.*s' %s\n", len, word,
+                      lacks_value ? "requires an argument" : "doesn't allow an argument");
+    else
+        (void)fprintf(stderr, "dunlind: unrecognized option '%.*s'\n", len, word);
+    if (optopt != 0) return;
+    (void)snprintf(typed, sizeof typed, "%.*s", len - dashes, word + dashes);
     for (const struct option *o = options; o->name != NULL; o++) {
         if (!spelling_is_near(typed, o->name)) continue;
         (void)fprintf(stderr, "Did you mean --%s?\n", o->name);
@@ -114,7 +123,7 @@ static void print_schema(void)
 
 int options_parse(int argc, char **argv, const char *commit, struct command_line *cl)
 {
-    for (int o, at = 0; (o = getopt_long(argc, argv, "", options, &at)) != -1;) {
+    for (int o, at = 0; (o = getopt_long(argc, argv, ":", options, &at)) != -1;) {
         if (o == OPT_CONFIG) {
             cl->file = optarg;
         } else if (o == OPT_SET && cl->set_count < OPTIONS_SETS_MAX) {
@@ -139,23 +148,27 @@ int options_parse(int argc, char **argv, const char *commit, struct command_line
         } else if (o >= OPT_KEY) {
             cl->values[o - OPT_KEY] = optarg;
         } else {
-            if (o == '?' && optopt == 0) suggest_option(argv[optind - 1]);
+            if (o != OPT_SET) complain_of_option(argv[optind - 1], o == ':');
             (void)fputs(usage, stderr);
             return EXIT_USAGE;
         }
     }
     if (optind == argc) return -1;
-    (void)fprintf(stderr, "dunlind: unexpected argument \"%s\"\n%s", argv[optind], usage);
+    char shown[SECRET_TEXT_SHOWN_SIZE];
+    /* After --set KEY, a stray word is the key's value. */
+    (void)fprintf(stderr, "dunlind: unexpected argument \"%s\"\n%s",
+                  cl->set_count > 0 ? "***" : secret_text_shown(argv[optind], shown), usage);
     return EXIT_USAGE;
 }
 
 static int apply_sets(struct config *c, const struct command_line *cl)
 {
-    char key[256];
+    char key[256], shown[SECRET_TEXT_SHOWN_SIZE];
     for (int i = 0; i < cl->set_count; i++) {
         const char *eq = strchr(cl->sets[i], '=');
         if (eq == NULL || (size_t)(eq - cl->sets[i]) >= sizeof key) {
-            (void)fprintf(stderr, "dunlind: --set %s: write --set KEY=VALUE\n", cl->sets[i]);
+            (void)fprintf(stderr, "dunlind: --set %s: write --set KEY=VALUE\n",
+                          secret_text_shown(cl->sets[i], shown));
             return EXIT_USAGE;
         }
         memcpy(key, cl->sets[i], (size_t)(eq - cl->sets[i]));

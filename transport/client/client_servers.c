@@ -1,6 +1,8 @@
 /* transport/client/client_servers.c: parses "URL=WEIGHT,...". */
 #include "transport/client/client_servers.h"
 
+#include "base/text.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +10,10 @@ enum { PORT_BARE = 8000, PORT_HTTP = 80, PORT_HTTPS = 443 };
 
 static dun_err refuse(char *why, size_t why_len, const char *word, size_t len, const char *text)
 {
-    (void)snprintf(why, why_len, "server \"%.*s\": %s", (int)(len < 200 ? len : 200), word, text);
+    char shown[200];
+    if (strchr(word, '@') != NULL) len = strlen(word); /* a password may have a comma */
+    (void)snprintf(why, why_len, "server \"%s\": %s",
+                   dun_text_url(dun_slice(word, len), shown, sizeof shown), text);
     return DUN_E_USAGE;
 }
 
@@ -69,6 +74,7 @@ static const char *parse_url(struct client_server *server, const char *text, siz
     if (dun_addr_parse(authority, DUN_ADDR_URL, &addr, &wrong) != DUN_OK) return wrong;
     strcpy(server->host, addr.host);
     server->port = addr.port;
+    (void)dun_text_url(dun_slice(text, len), server->url, sizeof server->url);
     return NULL;
 }
 

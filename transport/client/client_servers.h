@@ -19,7 +19,7 @@ enum {
 #define CLIENT_USER_AGENT "User-Agent: dunlin/" DUN_VERSION "\r\n"
 
 struct client_server {
-    char url[CLIENT_URL_MAX + 1]; /* as given, without the weight; for messages to people */
+    char url[CLIENT_URL_MAX + 1]; /* for messages: without the weight, and with *** for a query */
     char host[DUN_HOST_MAX + 1];
     char path[CLIENT_PATH_MAX + 1]; /* "" or "/prefix", without a slash at the end */
     uint32_t weight;

@@ -2,6 +2,7 @@
 #include "transport/loop/disk.h"
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "base/thread.h"
 #include "transport/disk/directory.h"
 #include "transport/disk/spare.h"
@@ -447,11 +448,12 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
     struct node_status status;
     node_status(node, &status);
     if (d->damaged && status.voter && status.voters == 1) {
+        char word[DUN_SHELL_WORD_SIZE];
         (void)snprintf(
             why, why_size,
             "store.dir: %s is damaged, and no other voter has a copy. No file was changed. "
-            "Restore a backup, or go on with what is intact: dunlin store accept DIR",
-            d->config->store_dir);
+            "Restore a backup, or go on with what is intact: dunlin store accept %s",
+            d->config->store_dir, dun_text_shell_word(d->config->store_dir, "DIR", word));
         return DUN_E_CONFIG;
     }
     if (!make_reserve(d) && !journal_will_shrink(d->journal)) end_when_full(d);

@@ -3,6 +3,7 @@
  * `dunlind --print-config` has all of them, each key on a line of its own. */
 #include "cmd/dunlin/doctor/doctor.h"
 
+#include "base/text.h"
 #include "cmd/dunlin/sibling.h"
 
 #include <ctype.h>
@@ -154,8 +155,12 @@ static int run_dunlind(const char *program, const char *path, struct dun_buf *ou
 }
 
 /* The first line of what dunlind says, which names the first fault. */
-static void say_fault(struct doctor *d)
+static void say_fault(struct doctor *d, const char *path)
 {
+    char word[DUN_SHELL_WORD_SIZE], remedy[sizeof word + 80];
+    (void)snprintf(remedy, sizeof remedy,
+                   "correct the file; `dunlind --check --config %s` shows all faults",
+                   dun_text_shell_word(path, "FILE", word));
     dun_buf_byte(&d->config, '\0');
     char *said = (char *)d->config.data;
     size_t len = strcspn(said, "\n");
@@ -166,7 +171,7 @@ static void say_fault(struct doctor *d)
                denied    ? "run this as root, or as the user of the service"
                : keyless ? "set the key; if the service has it in a variable, start the peer and "
                            "run this as root"
-                         : "correct the file; `dunlind --check --config FILE` shows all faults",
+                         : remedy,
                "%.*s", (int)(len < LINE_MAX_BYTES ? len : LINE_MAX_BYTES), said);
 }
 
@@ -196,7 +201,7 @@ bool doctor_read_config(struct doctor *d, const char *path)
         say_warnings(d);
         return true;
     }
-    say_fault(d);
+    say_fault(d, path);
     d->config.len = 0;
     return false;
 }

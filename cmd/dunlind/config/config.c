@@ -11,6 +11,7 @@
 #include "cmd/dunlind/config/config_routes.h"
 #include "cmd/dunlind/config/config_template.h"
 #include "cmd/dunlind/config/config_users.h"
+#include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "cmd/units.h"
 
@@ -168,10 +169,27 @@ struct setting {
 
 static dun_err bad(const struct setting *s, const char *value, const char *want)
 {
+    char shown[SECRET_TEXT_SHOWN_SIZE];
     if (config_is_secret(s->name))
         config_fault(s->c, s->at, "%s: this secret %s", s->name, want);
     else
-        config_fault(s->c, s->at, "%s: \"%.80s\" %s", s->name, value, want);
+        config_fault(s->c, s->at, "%s: \"%s\" %s", s->name, secret_text_shown(value, shown), want);
+    return DUN_E_CONFIG;
+}
+
+/* Those who read these files name them in their messages. config_secret.c reads the other ones. */
+static dun_err check_path(const struct setting *s, const char *path)
+{
+    char shown[SECRET_TEXT_SHOWN_SIZE];
+    bool holds_key = (s->key->flags & KEY_FILE) != 0 && s->key->kind == LIST;
+    bool is_doubtful = holds_key || ((s->key->flags & KEY_PATH) != 0 &&
+                                     strstr(secret_text_shown(path, shown), "***") != NULL);
+    bool is_inline_key =
+        strcmp(s->name, "token.public_keys") == 0 && strstr(path, "-----BEGIN ") != NULL;
+    if (!is_doubtful || is_inline_key || secret_text_is_path(path)) return DUN_OK;
+    config_fault(s->c, s->at,
+                 "%s: there is no such file; the name is not shown, as it could be a secret",
+                 s->name);
     return DUN_E_CONFIG;
 }
 
@@ -241,6 +259,7 @@ static dun_err check_item(const struct setting *s, char *const *items, uint32_t 
                      s->name, s->key[-1].name);
         return DUN_E_CONFIG;
     }
+    if (check_path(s, item) != DUN_OK) return DUN_E_CONFIG;
     if (strcmp(s->key->name, "join") == 0) return parse_address(s, item, DUN_ADDR_CONNECT, &a);
     if (strcmp(s->key->name, "client.listen") == 0)
         return parse_address(s, item, DUN_ADDR_LISTEN, &a);
@@ -427,6 +446,7 @@ static dun_err set_named(const struct setting *s, void *at, const char *value)
                  (unsigned long long)k->max);
         return bad(s, value, text);
     }
+    if (check_path(s, value) != DUN_OK) return DUN_E_CONFIG;
     bool password = (k->flags & (KEY_SECRET | KEY_LINES)) == KEY_SECRET;
     if (password && check_secret(s, value) != DUN_OK) return DUN_E_CONFIG;
     if (strcmp(k->name, "name") == 0 && !dun_name_ok(dun_slice_str(value)))
@@ -636,10 +656,11 @@ void config_set_option(struct config *c, struct hub_namespace *ns, const char *o
         note_source(&c->namespace_sources[ns - c->namespaces][k - config_options.at], at, e);
         return;
     }
+    char shown[SECRET_TEXT_SHOWN_SIZE];
     const char *meant = config_option_like(option);
-    config_fault(c, &at, "%.80s: no namespace option has this name; %s%s", option,
-                 meant != NULL ? "did you mean " : "see docs/reference/keys.md",
-                 meant != NULL ? meant : "");
+    config_fault(
+        c, &at, "%s: no namespace option has this name; %s%s", secret_text_shown(option, shown),
+        meant != NULL ? "did you mean " : "see docs/reference/keys.md", meant != NULL ? meant : "");
 }
 
 static bool ns_name_ok(const char *name)
@@ -712,8 +733,9 @@ void config_set(struct config *c, const char *key, const char *value, struct con
         set_dotted_namespace(c, key, value, at);
         return;
     }
+    char shown[SECRET_TEXT_SHOWN_SIZE];
     const char *meant = config_key_like(key);
-    config_fault(c, &at, "%.80s: no key has this name; %s%s", key,
+    config_fault(c, &at, "%s: no key has this name; %s%s", secret_text_shown(key, shown),
                  meant != NULL ? "did you mean " : "see docs/reference/keys.md",
                  meant != NULL ? meant : "");
 }

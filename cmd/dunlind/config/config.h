@@ -225,6 +225,10 @@ void config_fault(struct config *c, const struct config_source *at, const char *
 /* The same for the warnings, which do not keep the peer from starting. */
 void config_warn(struct config *c, const struct config_source *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Warns if all users can read the file at @path, which holds the secret of @key. It is no error,
+ * because container platforms mount secrets with mode 0644 or 0444. */
+void config_warn_if_public(struct config *c, const char *key, const char *path,
+                           const struct config_source *at);
 const struct config_source *config_source_of(const struct config *c, const char *key);
 /* Has it reached CONFIG_FAULTS_MAX? */
 bool config_is_full(const struct config *c);

@@ -1,6 +1,7 @@
 /* cmd/dunlind/config/config_api.c: see the header. */
 #include "cmd/dunlind/config/config_api.h"
 
+#include "cmd/secret_text.h"
 #include "transport/protocol/api/api_method.h"
 
 static const char *value_of(const struct config_map *m, const char *name)
@@ -57,11 +58,12 @@ void config_api_check(struct config *c)
     }
     for (uint32_t i = 0; i < c->api_scopes.count; i++) {
         const struct config_pair *p = &c->api_scopes.at[i];
+        char shown[SECRET_TEXT_SHOWN_SIZE];
         if (parse_scopes(p->value) == 0)
             config_fault(c, &p->source,
-                         "api.scopes.%s: \"%.80s\" is no list of methods; write for instance "
+                         "api.scopes.%s: \"%s\" is no list of methods; write for instance "
                          "\"publish broadcast\", or all",
-                         p->name, p->value);
+                         p->name, secret_text_shown(p->value, shown));
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_tls.h"
+#include "cmd/secret_text.h"
 #include "transport/client/client_servers.h"
 #include "transport/hub/conn/backend.h"
 #include "transport/tls/tls_client.h"
@@ -50,11 +51,12 @@ static bool is_free_header(const char *name)
 
 static void check_headers(struct config *c, const char *key, const struct config_list *names)
 {
+    char shown[SECRET_TEXT_SHOWN_SIZE];
     for (uint32_t i = 0; i < names->count; i++)
         if (!is_free_header(names->at[i]))
             config_fault(c, config_source_of(c, key),
-                         "%s: \"%.80s\" is no header that can be passed on; remove it", key,
-                         names->at[i]);
+                         "%s: \"%s\" is no header that can be passed on; remove it", key,
+                         secret_text_shown(names->at[i], shown));
 }
 
 static bool is_header_value(const char *value)

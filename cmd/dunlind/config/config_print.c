@@ -10,6 +10,8 @@
 #include "cmd/dunlind/config/config_template.h"
 
 #include "base/assert.h"
+#include "base/text.h"
+#include "cmd/secret_text.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/utf8.h"
 
@@ -107,6 +109,19 @@ static void print_source(struct dun_buf *out, size_t from, const struct config_s
     dun_buf_byte(out, '\n');
 }
 
+/* Returns false unless @text, whose key is no secret, holds one. Then it prints a comment. */
+static bool print_hidden(struct dun_buf *out, const char *name, const char *text)
+{
+    char url[CONFIG_WHY_MAX];
+    if (!secret_text_is_within(text)) return false;
+    dun_buf_printf(out, "# %s: ", name);
+    if (strncmp(text, "http", 4) == 0)
+        print_text(out, dun_text_url(dun_slice_str(text), url, sizeof url));
+    else
+        dun_buf_str(out, "hidden");
+    return true;
+}
+
 /* The names of a MAP, one a line, since each has a source. */
 static void print_map(struct dun_buf *out, const struct key *k, const struct config_map *m)
 {
@@ -122,11 +137,21 @@ static void print_map(struct dun_buf *out, const struct key *k, const struct con
         } else if (config_is_secret(key)) {
             dun_buf_printf(out, "    # %s: hidden", p->name);
         } else {
-            dun_buf_printf(out, "    %s: ", p->name);
-            print_text(out, p->value);
+            dun_buf_str(out, "    ");
+            if (!print_hidden(out, p->name, p->value)) {
+                dun_buf_printf(out, "%s: ", p->name);
+                print_text(out, p->value);
+            }
         }
         print_source(out, from, &p->source);
     }
+}
+
+static bool lists_secret(const struct config_list *l)
+{
+    for (uint32_t i = 0; i < l->count; i++)
+        if (secret_text_is_within(l->at[i])) return true;
+    return false;
 }
 
 /* The name, and the value if there is one to show. */
@@ -136,9 +161,9 @@ static void print_named(struct dun_buf *out, const struct key *k, const char *na
     bool text = k->kind == TEXT || k->kind == ADDRESS;
     if (text && *(char *const *)at == NULL) {
         dun_buf_printf(out, "# %s: not set", name);
-    } else if (config_is_secret(k->name)) {
+    } else if (config_is_secret(k->name) || (k->kind == LIST && lists_secret(at))) {
         dun_buf_printf(out, "# %s: hidden", name);
-    } else {
+    } else if (!text || !print_hidden(out, name, *(char *const *)at)) {
         dun_buf_printf(out, "%s: ", name);
         print_value(out, k, at, narrow);
     }

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_users.h"
 #include "cmd/secret_text.h"
@@ -28,14 +29,6 @@ struct secret_file {
 
 /* ---- reading one file ---- */
 
-/* Someone may have given the secret itself instead of its file, so only print what looks like a
- * path. Base64 has slashes too, but hardly ever without a capital. */
-static bool looks_like_path(const char *path)
-{
-    return path[0] == '/' || strchr(path, '.') != NULL || access(path, F_OK) == 0 ||
-           (strchr(path, '/') != NULL && strpbrk(path, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == NULL);
-}
-
 static void file_fault(struct config *c, const struct secret_file *f, const char *what)
 {
     config_fault(c, f->at, "%s: %.200s %s", f->key, f->path, what);
@@ -43,36 +36,27 @@ static void file_fault(struct config *c, const struct secret_file *f, const char
 
 static void read_fault(struct config *c, const struct secret_file *f, int error)
 {
-    char directory[256], note[sizeof directory + 128] = "";
+    char directory[256], note[sizeof directory + 128] = "", word[DUN_SHELL_WORD_SIZE];
+    char remedy[CONFIG_WHY_MAX];
     /* A list with passwords, given instead of its file, would have a colon. */
-    bool is_shown = looks_like_path(f->path) || (f->is_list && strchr(f->path, ':') == NULL);
+    bool is_shown = secret_text_is_path(f->path) || (f->is_list && strchr(f->path, ':') == NULL);
+    const char *hidden = "; the name is not shown, as it could be the secret itself";
     if (f->path[0] != '/' && getcwd(directory, sizeof directory) != NULL)
         (void)snprintf(note, sizeof note, " (the working directory is %s%s)", directory,
-                       is_shown ? "" : "; the name is not shown, as it could be the secret itself");
+                       is_shown ? "" : hidden);
+    const char *file = is_shown ? dun_text_shell_word(f->path, "FILE", word) : "FILE";
+    (void)snprintf(remedy, sizeof remedy,
+                   "let the service's user read it: chgrp dunlin %s; chmod 640 %s", file, file);
     config_fault(c, f->at, "%s: cannot read %.200s: %s; %s%s", f->key,
                  is_shown ? f->path : "the file", strerror(error),
-                 error == EACCES
-                     ? "let the service's user read it: chgrp dunlin FILE; chmod 640 FILE"
-                     : f->remedy,
-                 note);
-}
-
-/* Only a warning: container platforms mount secrets with mode 0644 or 0444. */
-static void warn_if_public(struct config *c, const char *key, const char *path,
-                           const struct config_source *at)
-{
-    struct stat st;
-    if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || (st.st_mode & S_IROTH) == 0) return;
-    config_warn(c, at,
-                "%s: all users of this host may read %.200s; unless it is mounted into a "
-                "container, leave it to the service: chmod o= %.200s",
-                key, path, path);
+                 error == EACCES ? remedy : f->remedy, note);
 }
 
 /* Returns -1 after it has added a fault. */
 static int open_secret(struct config *c, const struct secret_file *f)
 {
     struct stat st;
+    char word[DUN_SHELL_WORD_SIZE];
     if (stat(f->path, &st) != 0) {
         read_fault(c, f, errno);
         return -1;
@@ -80,8 +64,8 @@ static int open_secret(struct config *c, const struct secret_file *f)
     if (!S_ISDIR(st.st_mode) && (st.st_mode & S_IWOTH) != 0) {
         config_fault(c, f->at,
                      "%s: all users of this host may change %.200s; leave it to the service: chmod "
-                     "o= %.200s",
-                     f->key, f->path, f->path);
+                     "o= %s",
+                     f->key, f->path, dun_text_shell_word(f->path, "FILE", word));
         return -1;
     }
     if (c->reloading && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode)) {
@@ -146,7 +130,7 @@ static const char *read_secret(struct config *c, const struct secret_file *f, ch
         return NULL;
     }
     if (!f->multiline) warn_if_doubtful(c, f->key, secret, f->path, f->at);
-    warn_if_public(c, f->key, f->path, f->at);
+    config_warn_if_public(c, f->key, f->path, f->at);
     return secret;
 }
 
@@ -197,17 +181,17 @@ static void resolve_key(struct config *c, uint32_t index)
     if (file->kind == LIST) { /* private keys, which OpenSSL reads */
         const struct config_list *paths = value;
         for (uint32_t i = 0; i < paths->count; i++)
-            warn_if_public(c, file->name, paths->at[i], &at);
+            config_warn_if_public(c, file->name, paths->at[i], &at);
         return;
     }
     bool cluster = (k->flags & KEY_CLUSTER) != 0;
     const char *path = *(char *const *)value;
-    char remedy[CONFIG_WHY_MAX] = "name the file that holds the secret";
+    char remedy[CONFIG_WHY_MAX] = "name the file that holds the secret", word[DUN_SHELL_WORD_SIZE];
     if (cluster)
-        (void)snprintf(
-            remedy, sizeof remedy,
-            "make it with `dunlin keygen --out %.200s`, or copy it from a peer that has it",
-            looks_like_path(path) ? path : "FILE");
+        (void)snprintf(remedy, sizeof remedy,
+                       "make it with `dunlin keygen --out %s`, or copy it from a peer that has it",
+                       secret_text_is_path(path) ? dun_text_shell_word(path, "FILE", word)
+                                                 : "FILE");
     const struct secret_file f = {file->name, path, &at, cluster, false, remedy};
     set_from_file(c, k->name, &f);
 }
@@ -289,7 +273,7 @@ static void resolve_map(struct config *c, const struct key *k)
     }
     for (uint32_t i = 0; i < m->count && config_is_kafka(k); i++)
         if (names_kafka_secret(m->at[i].name))
-            warn_if_public(c, m->at[i].name, m->at[i].value, &m->at[i].source);
+            config_warn_if_public(c, m->at[i].name, m->at[i].value, &m->at[i].source);
 }
 
 /* Covers the secrets of @k that came from no file. Quotes are usual in the value of a header. */
@@ -362,7 +346,8 @@ static char *read_users_file(struct config *c, const char *key, const char *path
         file_fault(c, &f, "is binary or UTF-16; save it as UTF-8 text");
         return NULL;
     }
-    if (path != c->mqtt.acl_file) warn_if_public(c, key, path, f.at);
+    /* The users' file may take all its passwords from elsewhere, which its reader finds out. */
+    if (path == c->mqtt.password_file) config_warn_if_public(c, key, path, f.at);
     dun_buf_byte(text, '\0');
     return secret_text_trim((char *)text->data);
 }

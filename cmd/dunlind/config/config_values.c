@@ -163,7 +163,7 @@ dun_err config_parse_origin(const char *text, char out[CONFIG_ORIGIN_MAX + 1])
 
 int config_url_shown(const char *url)
 {
-    size_t len = strcspn(url, "?");
+    size_t len = strcspn(url, "?#");
     return len < 200 ? (int)len : 200;
 }
 

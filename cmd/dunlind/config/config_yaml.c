@@ -11,6 +11,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/text.h"
+#include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "cmd/yaml_anchors.h"
 #include "cmd/yaml_limits.h"
@@ -18,6 +20,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,6 +36,7 @@ struct file {
     bool *has_namespace; /* by the place in @c; --dev may have made one before */
     bool only_users;     /* it is mqtt.users_file */
     bool *aliased;       /* by the number of a node; see yaml_anchors_used() */
+    bool *has_secret;    /* one of its values so far is a secret */
 };
 
 static struct config_source source_at(const struct file *f, size_t line)
@@ -66,8 +70,18 @@ static bool is_nothing(const yaml_node_t *n)
 /* How much of a key may be shown: with a blank missing behind the colon, a secret follows it. */
 static int shown(const char *name)
 {
-    size_t n = strcspn(name, ": \t");
+    size_t n = strcspn(name, ":= \t");
     return n < 80 ? (int)n : 80;
+}
+
+/* Within braces a comma ends a value, so the rest of a secret becomes a key without a value. */
+static bool is_rest_of_value(const struct file *f, const yaml_node_t *map,
+                             const yaml_node_pair_t *p, const char *name)
+{
+    const yaml_node_t *value = yaml_document_get_node(f->doc, p->value);
+    return map->data.mapping.style == YAML_FLOW_MAPPING_STYLE &&
+           p > map->data.mapping.pairs.start && is_nothing(value) && text_of(value)[0] == '\0' &&
+           strchr(name, ':') == NULL;
 }
 
 /* The key of the pair @p; NULL: it is none, and a fault has been noted. */
@@ -78,6 +92,13 @@ static const char *key_of(const struct file *f, const yaml_node_t *map, const ya
     const char *name = text_of(k);
     if (name == NULL) {
         config_fault(f->c, &at, "a key is a word; write KEY: VALUE");
+        return NULL;
+    }
+    if (is_rest_of_value(f, map, p, name)) {
+        config_fault(f->c, &at,
+                     "the word in column %zu has no value; write KEY: VALUE, and a value with a "
+                     "comma in quotes",
+                     k->start_mark.column + 1);
         return NULL;
     }
     for (const yaml_node_pair_t *q = map->data.mapping.pairs.start; q < p; q++) {
@@ -179,7 +200,14 @@ static char *one_value(const struct file *f, const char *key, const yaml_node_t 
                        struct config_source *at)
 {
     const char *text = text_of(n);
+    char name[SECRET_TEXT_SHOWN_SIZE];
     if (text != NULL && !is_nothing(n)) return expanded(f, key, n, at);
+    /* In a map of secrets, an entry without a value may be a secret without a name. */
+    const struct key *k = config_find_key(key);
+    if (k != NULL && k->kind == MAP && config_is_secret(key) && text != NULL) {
+        (void)snprintf(name, sizeof name, "%s.NAME", k->name);
+        key = name;
+    }
     config_fault(f->c, at, "%s: %s; write %s: VALUE%s", key,
                  text != NULL                  ? "has no value"
                  : n->type == YAML_SCALAR_NODE ? "has a NUL in it"
@@ -191,11 +219,36 @@ static char *one_value(const struct file *f, const char *key, const yaml_node_t 
     return NULL;
 }
 
+static bool has_variable(const yaml_node_t *n, const struct config_source *at)
+{
+    return !at->literal && strstr(text_of(n), "${") != NULL && !template_is_accident(text_of(n));
+}
+
+/* A query can also be harmless, such as one that names a tenant. */
+static bool has_key_in_query(const char *url)
+{
+    return fnmatch("http*://*[?]*@(key|secret|passw|token|sig|code)*=*", url,
+                   FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
+
+/* Warns once for each file. */
+static void warn_if_public(const struct file *f, const char *key, const char *value,
+                           const struct config_source *at)
+{
+    bool is_secret = config_is_secret(key) && !config_is_path(key) && value[0] != '\0' &&
+                     fnmatch(CONFIG_USERS_KEY ".*.@(disabled|acl.subscribe|acl.publish|acl.deny)",
+                             key, FNM_EXTMATCH) != 0;
+    if (*f->has_secret || !(is_secret || has_key_in_query(value))) return;
+    *f->has_secret = true;
+    config_warn_if_public(f->c, f->only_users ? "mqtt.users_file" : key, f->path, at);
+}
+
 /* @ns: @key is an option of it; NULL: a key. */
 static void take_value(const struct file *f, struct hub_namespace *ns, const char *key,
                        const yaml_node_t *n, struct config_source at)
 {
     char *value = one_value(f, key, n, &at);
+    if (value != NULL && ns == NULL && !has_variable(n, &at)) warn_if_public(f, key, value, &at);
     if (value != NULL && ns == NULL && config_is_path(key)) value = found_path(f, value);
     if (value == NULL)
         refuse(f, ns, key, at);
@@ -247,8 +300,9 @@ static void take_list(const struct file *f, struct hub_namespace *ns, const char
                (at.number || config_takes_one(key) || strncmp(text, "${", 2) == 0)) {
         take_value(f, ns, key, n, at);
     } else {
-        config_fault(f->c, &at, "%s: is a list; write %s: [%.80s]", key, key,
-                     text == NULL ? "" : text);
+        char item[SECRET_TEXT_SHOWN_SIZE];
+        config_fault(f->c, &at, "%s: is a list; write %s: [%s]", key, key,
+                     secret_text_shown(text == NULL ? "" : text, item));
         refuse(f, ns, key, at);
     }
 }
@@ -466,12 +520,14 @@ static bool is_of_mosquitto(const char *name)
 static void unknown_key(const struct file *f, const char *section, const char *name,
                         struct config_source at)
 {
-    if (name[strcspn(name, ": \t")] != '\0') {
-        config_fault(f->c, &at,
-                     "unknown key \"%.*s...\"; write a blank after the colon: KEY: VALUE",
-                     shown(name), name);
+    char start[KEY_TEXT_MAX], safe[SECRET_TEXT_SHOWN_SIZE];
+    (void)snprintf(start, sizeof start, "%.*s", shown(name), name);
+    if (name[strcspn(name, ":= \t")] != '\0') {
+        config_fault(f->c, &at, "unknown key \"%s...\"; write a blank after the colon: KEY: VALUE",
+                     secret_text_shown(start, safe));
         return;
     }
+    name = secret_text_shown(name, safe);
     char whole[KEY_TEXT_MAX], top[KEY_TEXT_MAX];
     snprintf(whole, sizeof whole, "%s%s%s", section, section[0] != '\0' ? "." : "", name);
     const char *meant = config_key_like(whole), *dot;
@@ -752,11 +808,12 @@ static void suggest_import(struct config *c, const char *path, const char *text,
         i++;
     /* A file that the import wrote has client.listen, which Centrifugo lacks. */
     if (i == DUN_COUNT(theirs) || mentions_key(text, "listen")) return;
+    char word[DUN_SHELL_WORD_SIZE];
     dun_buf_add(&faults, c->faults.data, from);
     dun_buf_printf(&faults,
                    "%s: %s is a key of Centrifugo; `dunlin import-centrifugo %s` prints "
                    "such a file converted; save that under a new name\n",
-                   path, theirs[i], path);
+                   path, theirs[i], dun_text_shell_word(path, "FILE", word));
     dun_buf_add(&faults, c->faults.data + from, c->faults.len - from);
     dun_buf_deinit(&c->faults);
     c->faults = faults;
@@ -764,11 +821,12 @@ static void suggest_import(struct config *c, const char *path, const char *text,
 
 static bool read_text(struct file f, const char *text, size_t len)
 {
-    bool is_whole = false;
+    bool is_whole = false, has_secret = false;
     size_t line = 0;
     yaml_parser_t parser;
     yaml_document_t doc;
     f.doc = &doc;
+    f.has_secret = &has_secret;
     if (!yaml_parser_initialize(&parser)) DUN_UNREACHABLE();
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, len);
     const char *excess = f.only_users ? yaml_limits_check_table(dun_slice(text, len), &line)

@@ -276,7 +276,7 @@ export class Cluster {
 
   configFile(peer) {
     const path = join(scratchDir(), `${peer.name}-${peer.ports.client}.yaml`);
-    writeFileSync(path, typeof this.config === 'function' ? this.config(peer) : this.config);
+    writeFileSync(path, typeof this.config === 'function' ? this.config(peer) : this.config, { mode: 0o600 });
     return path;
   }
 

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHmac, randomBytes } from 'node:crypto';
-import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { api } from '../lib/http.mjs';
-import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
+import { freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { until, within } from '../lib/wait.mjs';
 
@@ -74,6 +74,77 @@ story('each secret has both forms, the same errors, and is never printed', async
     await expect(from(file(`${value}\nmore\n`)), 78, /more than one line|:2: not a key/);
     await expect(from(file('...\n')), 78, /placeholder|not a key/);
   }
+});
+
+story('a secret in a wrong place is not printed either', async () => {
+  for (const value of [secret(), 'Zk3v-9QpL_0sXe5R-t1Yb7NcW']) {
+    const printed = [];
+    for (const yaml of [
+      `api: {key=${value}}`,
+      `api: {${value}}`,
+      `api: {keys: {${value}}}`,
+      `api: {key: ${secret()},${value}}`,
+      `api: {kye: ${value}}`,
+      `api:\n  key: "${value}\n`,
+      `api: {key_file: ${value}.x}`,
+      `api: {key_file: /${value}}`,
+      `api: {scopes: {a: ${value}}}`,
+      `client: {insecure: ${value}}`,
+      `client: {tls: {cert: a.pem, key: ${value}}}`,
+      `token: {public_key_files: [${value}]}`,
+      `backend: {headers: "Authorization: Bearer ${value}"}`,
+      `backend: {headers: ["Authorization: Bearer ${value}"]}`,
+      `backend: {connect_url: "http://app/c?key=${value}"}`,
+      `token: {audience: a, jwks_url: "https://login.example/keys?key=${value}"}`,
+      `join: ["ann:${value}@peer:7946"]`,
+      `kafka: {brokers: [127.0.0.1:1], topics: [t], librdkafka: {sasl.pasword: ${value}}}`,
+    ])
+      printed.push((await check({}, yaml)).all);
+    for (const args of [['--set', 'api.key', value], ['--set', `api.key:${value}`], [`--api-key=${value}`], [value]])
+      printed.push((await check({}, undefined, ...args)).all);
+    for (const args of [['--server', `http://ann:${value},x@peer`], ['--server', `peer/?key=${value}`], ['--api-key-file', value], [value]])
+      printed.push((await run(dunlin, ['cluster', 'upgrade', ...args]).exited).stderr);
+    assert.deepEqual(printed.filter((text) => text.includes(value)), []);
+  }
+});
+
+story('the log shows no query of a URL', async () => {
+  const url = `"http://127.0.0.1:${await freePort()}/a?key=hidden"`;
+  const [peer] = (await startCluster({ peers: 1, config: `backend: {connect_url: ${url}}\ntoken: {audience: a, jwks_url: ${url}}\n` })).peers;
+  await assert.rejects(connected(peer, {}));
+  for (const event of ['jwks_failed', 'backend_failed']) await peer.logged(new RegExp(`${event} url=\\S+/a\\?\\*{3} `));
+  assert.doesNotMatch(peer.log.join(), /hidden/);
+});
+
+story('a file that all can read gets a warning if a secret is written in it, with a command that works', async () => {
+  const path = join(scratchDir(), "it's $a #1*.yaml");
+  const mqtt = (text) => `namespaces: [{name: "@m"}]\nmqtt: {namespace: "@m", ${text}}`;
+  const warnings = async (yaml, config = path) => {
+    writeFileSync(path, yaml);
+    chmodSync(path, 0o644);
+    const { status, stderr } = await run(dunlind, ['--check', '--config', config], { env: { KEY: secret() } }).exited;
+    assert.equal(status, 0, stderr);
+    return [...stderr.matchAll(/all users of this host may read .*: (chmod .*)/g)].map(([, command]) => command);
+  };
+  const usersFile = file(mqtt(`users_file: "${path}"`));
+  for (const [yaml, config] of [
+    [`api: {key: ${secret()}}\ntoken: {hmac_secret: ${secret()}}`],
+    ['backend: {static_headers: {Authorization: Bearer abc}}'],
+    ['backend: {connect_url: "http://app/c?api_key=abc"}'],
+    [mqtt('users: {ann: {password: abc}}')],
+    ['ann: {password: abc}', usersFile],
+  ]) {
+    const commands = await warnings(yaml, config);
+    assert.equal(commands.length, 1, yaml);
+    execFileSync('sh', ['-c', commands[0]]);
+    assert.equal(statSync(path).mode & 0o777, 0o640);
+  }
+  for (const [yaml, config] of [
+    [`api: {key: "\${KEY}"}\ntoken: {hmac_secret_file: ${file(secret())}}`],
+    ['backend: {connect_url: "http://app/c?tenant=a", static_headers: {Authorization: "Bearer ${KEY}"}}'],
+    [`ann: {password: "\${KEY}", disabled: false}\nbob: {password_file: ${file('abc')}}`, usersFile],
+  ])
+    assert.deepEqual(await warnings(yaml, config), [], yaml);
 });
 
 story('what is hardly meant as a part of a secret gets a warning; blank lines get none', async () => {
