@@ -141,7 +141,7 @@ static bool read_text(struct dun_slice value, struct dun_buf *scratch, struct du
 }
 
 /* A NumericDate (RFC 7519, section 2): seconds, as any JSON number, which some libraries put in
- * quotes. A fraction is cut off. Absent, or before 1970: 0. */
+ * quotes. A fraction is cut off, but never to 0. Absent, or before 1970: 0. */
 static bool read_date(struct dun_slice value, uint64_t *out)
 {
     char text[64];
@@ -152,8 +152,17 @@ static bool read_date(struct dun_slice value, uint64_t *out)
     memcpy(text, value.data, value.len);
     text[value.len] = '\0';
     double seconds = strtod(text, NULL);
-    *out = seconds < 0 ? 0 : seconds >= 0x1p63 ? INT64_MAX : (uint64_t)seconds;
+    *out = seconds <= 0 ? 0 : seconds < 1 ? 1 : seconds >= 0x1p63 ? INT64_MAX : (uint64_t)seconds;
     return true;
+}
+
+static bool is_in_milliseconds(struct dun_slice value)
+{
+    /* In milliseconds this is the year 2001. In seconds it is far beyond the year 9999, which some
+     * libraries write for "never". */
+    static const uint64_t too_far_s = 1000000000000;
+    uint64_t date_s = 0;
+    return read_date(value, &date_s) && date_s >= too_far_s;
 }
 
 /* Here 0 means "never", so a negative date must not pass for it. */
@@ -248,6 +257,27 @@ static dun_err wrong_type(struct jwt_refusal *r, const char *claim, const char *
     return refuse(r, DUN_E_MALFORMED, claim, why);
 }
 
+static dun_err check_date(struct dun_slice value, const char *claim, struct jwt_refusal *r)
+{
+    if (!is_in_milliseconds(value)) return DUN_OK;
+    r->value = value;
+    return refuse(r, DUN_E_TOO_BIG, claim, "it must be seconds since 1970, not milliseconds");
+}
+
+/* An end in milliseconds would never come. */
+static dun_err check_ends(const struct raw_claims *raw, struct jwt_refusal *r)
+{
+    struct json_iter it;
+    struct json_member sub, end;
+    dun_err e = check_date(raw->exp, "exp", r);
+    if (e == DUN_OK) e = check_date(raw->expire_at, "expire_at", r);
+    if (json_object(raw->subs, &it) != DUN_OK) return e;
+    while (e == DUN_OK && json_next_member(&it, &sub))
+        if (json_find(sub.value, "expire_at", &end))
+            e = check_date(end.value, "subs.*.expire_at", r);
+    return e;
+}
+
 static dun_err read_claims(const struct raw_claims *raw, struct dun_buf *scratch,
                            struct jwt_claims *c, struct jwt_refusal *r)
 {
@@ -275,7 +305,7 @@ static dun_err read_claims(const struct raw_claims *raw, struct dun_buf *scratch
     if (c->channel.len > 0 && !read_text(raw->client, scratch, &c->client))
         return wrong_type(r, "client", text);
     c->has_client = c->client.len > 0;
-    return DUN_OK;
+    return check_ends(raw, r);
 }
 
 static dun_err find_claims(struct dun_slice json, struct dun_buf *scratch, struct raw_claims *raw)
@@ -316,7 +346,7 @@ static bool has_audience(struct dun_slice aud, const char *audience)
 }
 
 static dun_err check_claims(const struct raw_claims *raw, const struct jwt_claims *c,
-                            const struct jwt_policy *p, struct jwt_refusal *r)
+                            enum jwt_alg alg, const struct jwt_policy *p, struct jwt_refusal *r)
 {
     if (p->kind == JWT_CONNECTION && c->channel.len > 0)
         return refuse(r, DUN_E_DENIED, "channel", "a subscription token was sent to connect");
@@ -334,6 +364,11 @@ static dun_err check_claims(const struct raw_claims *raw, const struct jwt_claim
     r->value = raw->aud;
     if (p->audience != NULL && !has_audience(raw->aud, p->audience))
         return refuse(r, DUN_E_DENIED, "aud", "it must name token.audience");
+    /* A private key may sign for other applications too (RFC 7519, 4.1.3). A secret is ours alone. */
+    bool names_audience = !is_empty(raw->aud) && !dun_slice_is(raw->aud, "\"\"");
+    if (p->audience == NULL && names_audience && !jwt_alg_is_secret(alg))
+        return refuse(r, DUN_E_DENIED, "aud",
+                      "it names an audience, and token.audience does not; set that if it is ours");
     return DUN_OK;
 }
 
@@ -363,9 +398,11 @@ dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy, stru
         find_claims(payload, scratch, &raw) != DUN_OK)
         return wrong_type(refusal, "all", "the payload must be a JSON object");
     e = read_claims(&raw, scratch, &c, refusal);
-    if (e == DUN_OK) e = check_claims(&raw, &c, policy, refusal);
+    if (e == DUN_OK) e = check_date(raw.nbf, "nbf", refusal);
+    if (e == DUN_OK) e = check_date(raw.iat, "iat", refusal);
+    if (e == DUN_OK) e = check_claims(&raw, &c, h.alg, policy, refusal);
     if (e != DUN_OK) return e;
-    /* Older releases ignored this claim, so a bad one must not fail the token. */
+    /* This claim grants nothing, so one of another type does not fail the token. */
     if (!read_date(raw.iat, &c.issued_s)) c.issued_s = 0;
     /* A token must not grant more here than it does in Centrifugo. */
     if (!is_empty(c.subs)) c.channels = dun_slice("", 0);

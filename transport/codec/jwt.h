@@ -42,9 +42,10 @@ struct jwt_policy {
     enum jwt_kind kind;
     const struct jwt_key *keys; /* tried in this order */
     size_t key_count;
-    const char *issuer, *audience; /* NULL: any */
-    uint64_t now_s;                /* Unix seconds */
-    uint32_t leeway_s;             /* by which `nbf` may be ahead, as the signer's clock may be */
+    const char *issuer;   /* NULL: any */
+    const char *audience; /* NULL: only a token that is signed with a secret may name one */
+    uint64_t now_s;       /* Unix seconds */
+    uint32_t leeway_s;    /* by which `nbf` may be ahead, as the signer's clock may be */
 };
 
 #define JWT_PASSED "it has passed" /* why a token that has only expired is refused */
@@ -61,16 +62,17 @@ struct jwt_refusal {
  * DUN_OK *out borrows from @scratch only; it is valid until @scratch is next written. Room is
  * reserved first. *refusal is always set.
  * Errors: DUN_E_MALFORMED not a JWT, or claims of the wrong type (also a `sub` that is a number);
- * DUN_E_TOO_BIG over DUN_TOKEN_MAX; DUN_E_UNKNOWN it has a `kid`, and no key does; DUN_E_DENIED
- * wrong signature, issuer or audience, a `crit` header, or a `channel` claim in a connection token
- * (none in a subscription token); DUN_E_EXPIRED `exp` has come, or `nbf` has not: error 109. */
+ * DUN_E_TOO_BIG over DUN_TOKEN_MAX, or a date in milliseconds; DUN_E_UNKNOWN it has a `kid`, and no
+ * key does; DUN_E_DENIED wrong signature, issuer or audience, a `crit` header, or a `channel` claim
+ * in a connection token (none in a subscription token); DUN_E_EXPIRED `exp` has come, or `nbf` has
+ * not: error 109. */
 DUN_MUST_USE dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy,
                                 struct dun_buf *scratch, struct jwt_claims *out,
                                 struct jwt_refusal *refusal);
 
 /* Reads claims that came from a trusted source without a token. *out borrows from @json and from
  * @scratch, where jwt_claims_room() bytes are reserved first. Errors: DUN_E_MALFORMED; also if
- * `info` or `meta` is longer than a token can be. */
+ * `info` or `meta` is longer than a token can be. DUN_E_TOO_BIG an expiry is in milliseconds. */
 DUN_MUST_USE dun_err jwt_read_claims(struct dun_slice json, struct dun_buf *scratch,
                                      struct jwt_claims *out);
 static inline size_t jwt_claims_room(struct dun_slice json)

@@ -85,7 +85,9 @@ static const char *read_refusal(struct members *m, struct dun_buf *scratch, stru
 
 static const char *read_grant(const struct members *m, struct dun_buf *scratch, struct verdict *out)
 {
-    if (m->user.len > DUN_TOKEN_MAX || jwt_read_claims(m->result, scratch, &out->grant) != DUN_OK)
+    dun_err e = jwt_read_claims(m->result, scratch, &out->grant);
+    if (e == DUN_E_TOO_BIG) return "expire_at must be seconds since 1970, not milliseconds";
+    if (e != DUN_OK || m->user.len > DUN_TOKEN_MAX)
         return "a member of result has the wrong type, or user, info or meta is over 16 KiB";
     if (out->grant.data.len + out->grant.subs.len > DUN_PAYLOAD_DEFAULT)
         return "data and subs are over 64 KiB";

@@ -13,6 +13,16 @@ export function userId(id, field) {
   throw new TypeError(`${field} must be a user's id, as a string or an integer; an anonymous user has ''`);
 }
 
+// In milliseconds this is the year 2001. In seconds it is far beyond the year 9999.
+const TOO_FAR = 1e12;
+
+/** A peer refuses a token with a date in milliseconds. @param {Record<string, any>} payload */
+function checkDates(payload) {
+  for (const terms of [payload, ...Object.values(payload.subs ?? {})])
+    for (const claim of ['exp', 'expire_at', 'nbf', 'iat'])
+      if (Number(terms?.[claim]) >= TOO_FAR) throw new TypeError(`${claim} must be seconds since 1970, not milliseconds`);
+}
+
 /** @param {any} given @returns {KeyObject} */
 function readKey(given) {
   if (types.isKeyObject(given)) return given;
@@ -62,6 +72,7 @@ export async function signToken(secretOrKey, claims, options = {}) {
   const now = Date.now() / 1000;
   // By iat, the repeats of an earlier logout know that they must spare this token.
   const payload = { ...claims, sub, iat: claims.iat ?? Math.floor(now), exp: claims.exp ?? Math.ceil(now + expiresIn) };
+  checkDates(payload);
   const { SignJWT } = await loadJose();
   return new SignJWT(payload).setProtectedHeader({ alg, typ: 'JWT', kid: keyId }).sign(key);
 }

@@ -3,6 +3,7 @@
 import math
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 
 CURVES = {"secp256r1": "ES256", "secp384r1": "ES384", "secp521r1": "ES512"}
+TOO_FAR = 1e12  # In milliseconds this is the year 2001. In seconds it is far beyond the year 9999.
 
 
 def user_id(value: object, field: str) -> str:
@@ -20,6 +22,18 @@ def user_id(value: object, field: str) -> str:
     if isinstance(value, str | int | UUID) and not isinstance(value, bool):
         return str(value)
     raise TypeError(f"{field} must be a user's id, as a str, int or UUID; an anonymous user has ''")
+
+
+def check_dates(payload: Mapping[str, Any]) -> None:
+    """A peer refuses a token with a date in milliseconds."""
+    subs = payload.get("subs")
+    for terms in (payload, *(subs.values() if isinstance(subs, Mapping) else ())):
+        for claim in ("exp", "expire_at", "nbf", "iat"):
+            seconds = 0.0
+            with suppress(KeyError, TypeError, ValueError):  # It may be absent, or a datetime, which PyJWT converts.
+                seconds = float(terms[claim])
+            if seconds >= TOO_FAR:
+                raise ValueError(f"{claim} must be seconds since 1970, not milliseconds")
 
 
 @lru_cache(maxsize=8)  # Loading an RSA key takes far longer than signing with it.
@@ -75,5 +89,6 @@ def sign_token(
         raise TypeError("give either exp or expires_in")
     if claims.get("iat") is None:  # By this claim, the repeats of an earlier logout know to spare the token.
         payload["iat"] = int(time.time())
+    check_dates(payload)
     key, usual = read_key(secret_or_key)
     return jwt.encode(payload, key, algorithm or usual, {"kid": key_id} if key_id else None)

@@ -96,22 +96,23 @@ story('only a wrong signature is logged as a wrong secret', async () => {
   assert.ok(!peer.log.some((line) => line.includes('eyJ')));
 });
 
-story('an expiry in milliseconds is accepted, with a warning', async () => {
+story('a time in milliseconds is refused, and the log names its claim', async () => {
   const ms = Date.now() + 600_000;
-  const uses = [
-    (raw) => raw.ask({ refresh: { token: token({ exp: ms }) } }),
-    (raw) => raw.ask({ subscribe: { channel: 'a', token: token({ channel: 'a', expire_at: ms }) } }),
-    async (_, peer) => (await connected(peer, { token: token({ exp: ms }) })).close(),
-  ];
-  for (const use of uses) {
-    const alone = await startCluster({ peers: 1, config: CONFIG });
-    const [peer] = alone.peers;
-    const raw = await connected(peer, { token: token() });
-    (await connected(peer, { token: token({ sub: 'in seconds', exp: 253402300799 }) })).close();
-    assert.equal((await use(raw, peer))?.error, undefined);
-    assert.match(await peer.logged(/ expiry_too_far /), /user="anna" .*milliseconds/);
-    raw.close();
-    await alone.stop();
+  for (const claims of [{ exp: ms }, { expire_at: `${ms}` }, { nbf: ms + 0.5 }, { iat: Date.now() }, { subs: { a: { expire_at: ms } } }]) {
+    const [claim] = Object.keys(claims);
+    assert.equal((await refused({ token: token(claims) })).code, 3500, claim);
+    assert.equal((await request(`${n1.url}/poll/open:a?token=${token(claims)}`)).status, 401, claim);
+    await n1.logged(new RegExp(` token_refused claim=${claim}\\b.*not milliseconds`));
+  }
+  const raw = await connected(n1, { token: token({ exp: 253402300799 }) });
+  assert.equal(code(await raw.ask({ subscribe: { channel: 'a', token: token({ channel: 'a', expire_at: ms }) } })), 103);
+  raw.batch({ refresh: { token: token({ exp: ms }) } });
+  assert.equal((await raw.end()).code, 3500);
+  for (const method of ['subscribe', 'refresh']) {
+    const body = JSON.stringify({ user: 'anna', channel: 'a', expire_at: ms });
+    const { error } = JSON.parse((await request(`${n1.url}/api/${method}`, { method: 'POST', headers, body })).text);
+    assert.equal(error.code, 107);
+    assert.match(JSON.stringify(error), /not milliseconds/);
   }
 });
 

@@ -415,10 +415,12 @@ static dun_err take_terms(struct dun_slice body, struct dun_buf *room, struct ap
     uint64_t offset;
     if (body.len > TERMS_MAX) return refuse(why, "the body is over 4096 bytes");
     body = verdict_names_normalize_terms(body, room);
-    bool ok = jwt_read_claims(body, &scratch, &claims) == DUN_OK &&
-              api_recover_since(body, &scratch, &epoch, &offset) != DUN_E_MALFORMED;
+    dun_err e = jwt_read_claims(body, &scratch, &claims);
+    bool ok = e == DUN_OK && api_recover_since(body, &scratch, &epoch, &offset) != DUN_E_MALFORMED;
     dun_buf_deinit(&scratch);
     out->terms = body;
+    if (e == DUN_E_TOO_BIG)
+        return refuse(why, "expire_at must be seconds since 1970, not milliseconds");
     return ok ? DUN_OK
               : unreadable(why,
                            "expire_at, b64info, b64data, override or recover_since is malformed");

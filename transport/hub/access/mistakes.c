@@ -102,19 +102,6 @@ void mistakes_check_spaces(struct hub *h, struct dun_slice channel)
 
 /* ---- claims ---- */
 
-static void check_expiry(struct hub *h, const struct jwt_claims *claims, struct dun_slice user)
-{
-    /* In milliseconds this is the year 2001. In seconds it is far beyond the year 9999, which some
-     * libraries write for "never". */
-    static const uint64_t too_far_s = 1000000000000;
-    static const struct hub_warning too_far = {
-        .event = "expiry_too_far",
-        .key = "user",
-        .why = "exp or expire_at seems to be in milliseconds, so it never comes",
-        .remedy = "write seconds since 1970 in the backend, or leave it out if no end is meant"};
-    if (claims->exp_s >= too_far_s || claims->expire_at_s >= too_far_s) hub_warn(h, &too_far, user);
-}
-
 void mistakes_check_claims(struct hub *h, const struct jwt_claims *claims)
 {
     static const struct hub_warning misshapen = {
@@ -123,7 +110,6 @@ void mistakes_check_claims(struct hub *h, const struct jwt_claims *claims)
         .why = "all or part of the claim acl has the wrong shape, and grants nothing: " ACL_SHAPE,
         .remedy = "correct the claim in the backend, unless it is meant for another server"};
     if (acl_is_misshapen(claims->acl)) hub_warn_daily(h, &misshapen, claims->sub);
-    check_expiry(h, claims, claims->sub);
 }
 
 static bool is_open_to_all(const struct hub_namespace *ns, enum rights_right right)
@@ -155,5 +141,4 @@ void mistakes_check_grant(const struct access_request *q, const struct hub_names
                acl_leaves_out(ns, q->acl, q->right, q->channel)) {
         hub_warn_daily(h, &bypassed, q->channel);
     }
-    if (q->terms != NULL) check_expiry(h, q->terms, q->user);
 }

@@ -15,7 +15,7 @@ void mistakes_check_url_end(struct hub *h, struct dun_slice channel);
 void mistakes_check_spaces(struct hub *h, struct dun_slice channel);
 /* A connection has logged in with @claims, or has renewed them. */
 void mistakes_check_claims(struct hub *h, const struct jwt_claims *claims);
-/* A client's request @q was granted, perhaps in spite of an `acl`, or on terms that never end. */
+/* A client's request @q was granted, perhaps in spite of an `acl`. */
 void mistakes_check_grant(const struct access_request *q, const struct hub_namespace *ns);
 
 #endif

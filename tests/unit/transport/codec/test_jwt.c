@@ -85,7 +85,15 @@ static void claims_decide(void **state)
         {"{\"exp\":1e10}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":1.0015E+3}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":10009e-1}", JWT_CONNECTION, DUN_E_EXPIRED}, /* 1000 */
-        {"{\"exp\":1e30}", JWT_CONNECTION, DUN_OK},
+        {"{\"exp\":253402300799,\"expire_at\":999999999999}", JWT_CONNECTION, DUN_OK},
+        {"{\"exp\":1e30}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"exp\":1000000000000}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"exp\":\"1798160400000.5\"}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"exp\":1798160400000,\"expire_at\":1001}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"expire_at\":1798160400000000000}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"nbf\":1.7981604e12}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"iat\":1798160400000}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"iat\":\"today\",\"info\":{\"exp\":1798160400000}}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":-1e3}", JWT_CONNECTION, DUN_E_EXPIRED},
         {"{\"exp\":-1}", JWT_CONNECTION, DUN_E_EXPIRED},
         {"{\"nbf\":1000}", JWT_CONNECTION, DUN_OK},
@@ -115,6 +123,22 @@ static void claims_decide(void **state)
         ROW(i, refusal.claim == NULL || t[i].kind == JWT_SUBSCRIPTION ||
                    strstr(t[i].claims, refusal.claim) != NULL);
     }
+    dun_buf_deinit(&s);
+}
+
+static void no_grant_ends_in_milliseconds(void **state)
+{
+    (void)state;
+    static const char subs[] = "{\"subs\":{\"a\":[],\"b\":{\"expire_at\":1798160400000}}}";
+    struct dun_buf s = {0};
+    struct jwt_claims c;
+    assert_int_equal(verify(subs, JWT_CONNECTION, &s, &c), DUN_E_TOO_BIG);
+    assert_string_equal(refusal.claim, "subs.*.expire_at");
+    ASSERT_SLICE(refusal.value, "1798160400000");
+    assert_int_equal(jwt_read_claims(dun_slice_str(subs), &s, &c), DUN_E_TOO_BIG);
+    assert_int_equal(jwt_read_claims(S("{\"expire_at\":1.8e12}"), &s, &c), DUN_E_TOO_BIG);
+    assert_int_equal(jwt_read_claims(S("{\"iat\":1.8e12}"), &s, &c),
+                     DUN_OK); /* only tokens have it */
     dun_buf_deinit(&s);
 }
 
@@ -175,6 +199,8 @@ static void claims_come_out(void **state)
     assert_true(c.has_expire_at && jwt_expires_at_s(&c) == 0 && c.exp_s == 2000);
     assert_int_equal(verify("{\"exp\":2000}", JWT_CONNECTION, &s, &c), DUN_OK);
     assert_true(jwt_expires_at_s(&c) == 2000 && c.sub.len == 0);
+    assert_int_equal(verify("{\"expire_at\":0.5}", JWT_CONNECTION, &s, &c), DUN_OK);
+    assert_int_equal(jwt_expires_at_s(&c), 1); /* 0 would mean never */
     assert_int_equal(
         verify("{\"subs\":{\"a\":[],\"b\":{\"info\":[]},\"c\":null}}", JWT_CONNECTION, &s, &c),
         DUN_OK);
@@ -314,6 +340,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_well_known_example_verifies),
         cmocka_unit_test(claims_decide),
+        cmocka_unit_test(no_grant_ends_in_milliseconds),
         cmocka_unit_test(an_acl_of_another_form_is_ignored),
         cmocka_unit_test(each_list_of_an_acl_has_at_most_64_entries),
         cmocka_unit_test(claims_come_out),
