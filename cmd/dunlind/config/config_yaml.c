@@ -74,14 +74,17 @@ static int shown(const char *name)
     return n < 80 ? (int)n : 80;
 }
 
-/* Within braces a comma ends a value, so the rest of a secret becomes a key without a value. */
+/* Within braces a comma ends a value, so the rest of a secret becomes a key without a colon. The
+ * empty value of such a key begins too close to it for a colon and a blank. */
 static bool is_rest_of_value(const struct file *f, const yaml_node_t *map,
-                             const yaml_node_pair_t *p, const char *name)
+                             const yaml_node_pair_t *p)
 {
+    const yaml_node_t *key = yaml_document_get_node(f->doc, p->key);
     const yaml_node_t *value = yaml_document_get_node(f->doc, p->value);
     return map->data.mapping.style == YAML_FLOW_MAPPING_STYLE &&
-           p > map->data.mapping.pairs.start && is_nothing(value) && text_of(value)[0] == '\0' &&
-           strchr(name, ':') == NULL;
+           p > map->data.mapping.pairs.start && is_nothing(value) &&
+           value->start_mark.index - key->end_mark.index < strlen(": ") &&
+           strchr(text_of(key), ':') == NULL;
 }
 
 /* The key of the pair @p; NULL: it is none, and a fault has been noted. */
@@ -94,7 +97,7 @@ static const char *key_of(const struct file *f, const yaml_node_t *map, const ya
         config_fault(f->c, &at, "a key is a word; write KEY: VALUE");
         return NULL;
     }
-    if (is_rest_of_value(f, map, p, name)) {
+    if (is_rest_of_value(f, map, p)) {
         config_fault(f->c, &at,
                      "the word in column %zu has no value; write KEY: VALUE, and a value with a "
                      "comma in quotes",

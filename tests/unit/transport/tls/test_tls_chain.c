@@ -216,7 +216,7 @@ static void a_name_cannot_break_a_log_line(void **state)
     X509 *cert = issue(&(struct spec){"a\"b\n", "root", 0, 1, 0});
     tls_certificate_subject(cert, subject);
     X509_free(cert);
-    assert_string_equal(subject, "/CN=a?b?x0A");
+    assert_string_equal(subject, "/CN=a\"b\\u000a");
 }
 
 int main(void)
