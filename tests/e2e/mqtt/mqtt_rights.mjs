@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startBackend } from '../lib/backend.mjs';
+import { call } from '../lib/http.mjs';
 import { channelOf, mqttClient, mqttSocket, startMqtt } from '../lib/mqtt.mjs';
 import { textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { scratchDir, story } from '../lib/peers.mjs';
@@ -235,6 +236,19 @@ story('a session keeps its other filters if it cannot stay in a share', async ()
   assert.ok(back.connack.sessionPresent);
   assert.deepEqual(await textsUntilNow(back, office, 'news'), ['news']);
   assert.deepEqual(await back.unsubscribe(['$share/g/jobs/#', 'news']), [NO_SUBSCRIPTION, 0]);
+});
+
+story("the API's unsubscribe takes a filter out of a persistent session", async () => {
+  const config = { api: { key: SECRET }, mqtt: { users: { admin: ADMIN, ann: ADMIN } } };
+  const [peer] = (await startMqtt({ peers: 1, config })).peers;
+  const [office, ann] = await Promise.all([as(peer, 'admin'), as(peer, 'ann', { clientId: 'c', ...PERSISTENT })]);
+  await ann.subscribe(['jobs/#', '$share/g/jobs/#', 'news'], { qos: 1 });
+  await call(peer, 'unsubscribe', { user: 'ann', channel: channelOf('jobs/#') }, { headers: { 'X-API-Key': SECRET } });
+  await ann.closed(WAIT_MS);
+  await publishAll(office, ['jobs/1', 'news']);
+  const back = await as(peer, 'ann', { clientId: 'c', ...PERSISTENT });
+  assert.deepEqual(await textsUntilNow(back, office, 'news'), ['news']);
+  assert.deepEqual(await back.unsubscribe(['jobs/#', '$share/g/jobs/#']), [NO_SUBSCRIPTION, NO_SUBSCRIPTION]);
 });
 
 /** A certificate for @name that is its own authority. */

@@ -334,11 +334,30 @@ void mqtt_subs_place(struct mqtt_conn *c)
         session_arm(s, session_now_s(s->hub) + 1);
 }
 
+/* Takes all subscriptions to @channel out of the stored session, which would otherwise resume them. */
+static void forget_stored(struct mqtt_conn *c, struct dun_slice channel)
+{
+    struct dun_slice filter = channel;
+    struct dun_buf commands = {0};
+    (void)dun_slice_take(&filter, ':');
+    if (c->state != MQTT_CONNECTED || c->expiry_s == 0 || !mqtt_conn_may_submit(c)) return;
+    DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn) {
+        if (ms->position == NULL || !dun_slice_eq(pattern_of(mqtt_sub_filter(ms)), filter))
+            continue;
+        if (mqtt_sub_is_shared(ms)) mqtt_position_save(ms->position, true, &commands);
+        session_entry_write(&commands, &(struct session_entry){.type = SESSION_UNSUBSCRIBE,
+                                                               .id = ms->position->id});
+    }
+    if (commands.len != 0) (void)mqtt_conn_submit(c, 0, &commands);
+}
+
 void mqtt_sub_unsubscribe(struct session *s, struct sub *cursor)
 {
     struct mqtt_conn *c = mqtt_conn(s);
     mqtt_log(c, "mqtt_closed", mqtt_sub_filter(mqtt_sub_of(cursor)),
              (struct mqtt_problem){MQTT_ADMINISTRATIVE, "the server API has ended a subscription"});
+    forget_stored(c, sub_channel(cursor));
+    if (s->phase != SESSION_OPEN) return;
     /* MQTT has no other way to tell a client. */
     mqtt_conn_close(
         c, (struct mqtt_problem){MQTT_ADMINISTRATIVE, "the server has ended a subscription"});
