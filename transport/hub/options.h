@@ -73,7 +73,7 @@ struct mqtt_options {
     const char *events_topic;         /* NULL: there are no connection events */
     const struct route_table *routes; /* NULL: there are none; it never changes */
     uint32_t session_expiry_max_s, will_grace_s;
-    bool require_certificate, narrow_filters, drop_refused;
+    bool require_certificate, drop_refused;
 };
 
 struct hub_options {

@@ -136,7 +136,7 @@ struct config_mqtt {
     char *client_ca, *crl_file, *acl_file; /* files; NULL = none */
     char *events_topic;                    /* NULL = none */
     uint64_t will_grace_ms;
-    bool require_certificate, narrow_filters, drop_refused;
+    bool require_certificate, drop_refused;
     struct config_routes exports, imports;
     struct route_table routes; /* made of those by config_finish() */
 };

@@ -164,7 +164,6 @@ static const struct key keys[] = {
     {"mqtt.password_file", TEXT, AT(mqtt.password_file), 1, 4095, NULL,
      KEY_MQTT | KEY_LIVE | KEY_PATH, NULL},
     {"mqtt.acl_file", TEXT, AT(mqtt.acl_file), 1, 4095, NULL, KEY_MQTT | KEY_LIVE | KEY_PATH, NULL},
-    {"mqtt.narrow_filters", BOOL, AT(mqtt.narrow_filters), 0, 0, NULL, KEY_MQTT, NULL},
     {"mqtt.drop_refused", BOOL, AT(mqtt.drop_refused), 0, 0, NULL, KEY_MQTT, "true"},
     {"mqtt.will_grace", DURATION, AT(mqtt.will_grace_ms), 0, 86400000, NULL, KEY_MQTT, NULL},
     {"mqtt.events_topic", TEXT, AT(mqtt.events_topic), 1, DUN_CHANNEL_MAX, NULL, KEY_MQTT, NULL},

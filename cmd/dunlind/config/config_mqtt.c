@@ -155,7 +155,6 @@ struct mqtt_options config_mqtt(const struct config *c)
                                  .events_topic = c->mqtt.events_topic,
                                  .routes = c->mqtt.routes.count == 0 ? NULL : &c->mqtt.routes,
                                  .require_certificate = c->mqtt.require_certificate,
-                                 .narrow_filters = c->mqtt.narrow_filters,
                                  .drop_refused = c->mqtt.drop_refused,
                                  .will_grace_s = (uint32_t)((c->mqtt.will_grace_ms + 999) / 1000),
                                  .session_expiry_max_s =

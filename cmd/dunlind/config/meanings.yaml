@@ -416,12 +416,7 @@
     user in `mqtt.users` without a password.
 - key: mqtt.acl_file
   meaning: >-
-    A file of up to 64 MiB with [rights](../build/mqtt.md#mosquittos-acl-file), in the form of Mosquitto's `acl_file`. It
-    implies `mqtt.narrow_filters`.
-- key: mqtt.narrow_filters
-  meaning: >-
-    Grants [every filter](../build/mqtt.md#filters-that-are-wider-than-the-rights), and delivers only the topics that the
-    client may read.
+    A file of up to 64 MiB with [rights](../build/mqtt.md#mosquittos-acl-file), in the form of Mosquitto's `acl_file`.
 - key: mqtt.drop_refused
   meaning: >-
     Acknowledges, drops and logs a [refused publish](../build/mqtt.md#refusals) of MQTT 3.1 or 3.1.1 that can never
