@@ -3,6 +3,7 @@
 
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
+#include "transport/codec/pem.h"
 #include "transport/codec/utf8.h"
 
 #include <openssl/bn.h>
@@ -123,75 +124,6 @@ static const char *add_public(struct reading *r, EVP_PKEY *public, struct dun_sl
 
 /* ---- PEM ---- */
 
-static const char pem_begin[] = "-----BEGIN ";
-
-static void end_line(struct dun_buf *b)
-{
-    if (b->len > 0 && b->data[b->len - 1] != '\n') dun_buf_byte(b, '\n');
-}
-
-/* To fit into a variable, a key is written on one line: with \n, a blank or nothing for each break.
- * OpenSSL wants its two markers on lines of their own, and no empty line. */
-static void unfold_line(struct dun_slice line, struct dun_buf *out)
-{
-    bool in_marker = false;
-    while (line.len > 0) {
-        bool dashes = dun_slice_starts(line, "-----");
-        bool breaks = dun_slice_starts(line, "\\n") || dun_slice_starts(line, "\\r") ||
-                      (!in_marker && line.data[0] == ' ');
-        size_t len = dashes ? 5 : breaks && line.data[0] == '\\' ? 2 : 1;
-        if (dun_slice_starts(line, pem_begin) || dun_slice_starts(line, "-----END ")) {
-            in_marker = true;
-            end_line(out);
-        } else if (dashes) {
-            in_marker = false;
-        }
-        if (!breaks) dun_buf_add(out, line.data, len);
-        if (dashes && !in_marker) end_line(out);
-        line = dun_slice(line.data + len, line.len - len);
-    }
-    end_line(out);
-}
-
-/* Copies the lines of @pem, without indentation, byte order marks and comments. */
-static void tidy_pem(struct dun_slice pem, struct dun_buf *out)
-{
-    while (pem.len > 0) {
-        size_t len = 0;
-        while (len < pem.len && pem.data[len] != '\n' && pem.data[len] != '\r')
-            len++;
-        struct dun_slice line = json_trim(utf8_skip_bom(dun_slice(pem.data, len)));
-        len += len < pem.len;
-        pem = dun_slice(pem.data + len, pem.len - len);
-        if (!dun_slice_starts(line, "#")) unfold_line(line, out);
-    }
-}
-
-struct block {
-    char *label;
-    uint8_t *der;
-    long len;
-};
-
-/* Takes the next block off *text. false: there is none. A damaged block has no label. */
-static bool next_block(struct dun_slice *text, struct block *out)
-{
-    size_t mark = sizeof pem_begin - 1;
-    const uint8_t *at = text->len == 0 ? NULL : memmem(text->data, text->len, pem_begin, mark);
-    if (at == NULL) return false;
-    const uint8_t *end = text->data + text->len;
-    const uint8_t *next = memmem(at + mark, (size_t)(end - at) - mark, pem_begin, mark);
-    if (next == NULL) next = end;
-    *text = dun_slice(next, (size_t)(end - next));
-    char *headers = NULL;
-    BIO *bio = BIO_new_mem_buf(at, (int)(next - at));
-    if (PEM_read_bio(bio, &out->label, &headers, &out->der, &out->len) != 1)
-        *out = (struct block){0};
-    OPENSSL_free(headers);
-    BIO_free(bio);
-    return true;
-}
-
 /* @earlier: the certificates before it in the file. A chain must not let its authorities sign
  * tokens. The flag for an authority is not enough to tell, as `openssl req -x509` always sets it. */
 static const char *add_certificate(struct reading *r, X509 *cert, STACK_OF(X509) * earlier)
@@ -214,7 +146,7 @@ static const char *add_certificate(struct reading *r, X509 *cert, STACK_OF(X509)
     return add_public(r, public, dun_slice("", 0), dun_slice("", 0));
 }
 
-static const char *add_block(struct reading *r, const struct block *b, STACK_OF(X509) * certs)
+static const char *add_block(struct reading *r, const struct pem_block *b, STACK_OF(X509) * certs)
 {
     const uint8_t *der = b->der;
     if (b->label == NULL) return damaged;
@@ -243,13 +175,12 @@ dun_err jwt_keyring_add_pem(struct jwt_keyring *ring, struct dun_slice pem,
 {
     struct reading r = {.ring = ring, .report = report};
     struct dun_buf tidy = {0};
-    struct block b;
+    struct pem_block b;
     STACK_OF(X509) *certs = sk_X509_new_null();
-    tidy_pem(pem, &tidy);
-    for (struct dun_slice rest = dun_buf_view(&tidy); next_block(&rest, &b);) {
+    pem_tidy(pem, &tidy);
+    for (struct dun_slice rest = dun_buf_view(&tidy), skipped; pem_next(&rest, &skipped, &b);) {
         count_key(&r, dun_slice("", 0), add_block(&r, &b, certs));
-        OPENSSL_free(b.label);
-        OPENSSL_clear_free(b.der, (size_t)b.len);
+        pem_block_deinit(&b);
     }
     sk_X509_pop_free(certs, X509_free);
     dun_buf_deinit(&tidy);
