@@ -147,7 +147,7 @@ file(CONFIGURE OUTPUT assets.c CONTENT
      "#include \"transport/protocol/admin/assets.h\"\nconst struct asset assets[] = {${asset_rows}{0}};\n")
 target_sources(dun_protocol PRIVATE ${CMAKE_BINARY_DIR}/openapi.c ${CMAKE_BINARY_DIR}/assets.c)
 dun_library(dun_disk DIRS transport/disk LINK dun_store)
-dun_library(dun_tls DIRS transport/tls LINK dun_base PkgConfig::OPENSSL PkgConfig::SODIUM Threads::Threads)
+dun_library(dun_tls DIRS transport/tls LINK dun_codec PkgConfig::OPENSSL PkgConfig::SODIUM Threads::Threads)
 dun_library(dun_net DIRS transport/net LINK dun_hub dun_tls PkgConfig::UV Threads::Threads)
 dun_library(dun_loop DIRS transport/loop transport/loop/report LINK dun_protocol dun_net dun_client dun_disk
             PkgConfig::UV Threads::Threads)

@@ -3,7 +3,8 @@
  * outdated, and it needs the certificates, which a ticket or an open connection no longer has.
  * (1) A certificate's fingerprint is a hash of its issuer's name and its serial number, which
  *     identify it (RFC 5280, 4.1.2.2). Tickets carry fingerprints, so all peers must compute the same.
- * (2) All lists of the file count, whatever their dates.
+ * (2) All lists of the file count, whatever their dates, or the file is refused.
+ * (3) A delta, or a list of some certificates or reasons, counts only beside the rest.
  * Threads: the lists never change, so any thread may search them. */
 #ifndef DUN_TRANSPORT_TLS_TLS_CRL_H
 #define DUN_TRANSPORT_TLS_TLS_CRL_H
@@ -19,6 +20,10 @@ struct tls_crl;
  * NULL if it cannot be used. Then @problem, which continues the file's name, says why and what to do. */
 struct tls_crl *tls_crl_read(const char *path, const char *ca_path,
                              char problem[TLS_CRL_PROBLEM_MAX]);
+/* Returns false, with a @problem as above, if @crl would admit a certificate that @old revokes, although
+ * it has no later list of that authority. @old may be NULL. */
+bool tls_crl_may_replace(const struct tls_crl *crl, const struct tls_crl *old,
+                         char problem[TLS_CRL_PROBLEM_MAX]);
 void tls_crl_destroy(struct tls_crl *crl); /* NULL is fine */
 
 void tls_crl_fingerprint(const X509 *cert, struct dun_buf *out); /* appends it */

@@ -126,19 +126,10 @@ static struct dun_slice noted_fingerprints(SSL_SESSION *session)
 
 void tls_server_fingerprints(const SSL *ssl, struct dun_buf *out)
 {
-    struct dun_slice noted = noted_fingerprints(SSL_get_session(ssl));
-    if (!SSL_session_reused(ssl))
-        tls_crl_fingerprints(SSL_get0_verified_chain(ssl), out);
-    else if (noted.len != 0)
-        dun_buf_slice(out, noted);
+    if (SSL_session_reused(ssl))
+        dun_buf_slice(out, noted_fingerprints(SSL_get_session(ssl)));
     else
-        tls_crl_fingerprint(SSL_get0_peer_certificate(ssl), out);
-}
-
-static bool has_lists(const SSL *ssl)
-{
-    const struct pairs *p = SSL_get_app_data(ssl);
-    return p->of[listener_of(ssl)->index].crl != NULL;
+        tls_crl_fingerprints(SSL_get0_verified_chain(ssl), out);
 }
 
 uint64_t tls_server_anchor(const SSL *ssl)
@@ -233,7 +224,7 @@ static int on_hello(SSL *ssl, int *alert, void *reordered)
 }
 
 /* A ticket keeps a client's certificate, but not its issuers. So it notes when the first of them
- * ends, and with revocation lists then their fingerprints. Release 0.4.0 reads only the short note.
+ * ends, and then their fingerprints, because a reload may bring the first revocation list.
  * A resumed session has no chain, and passes its note on. */
 static int on_ticket_made(SSL *ssl, void *arg)
 {
@@ -247,7 +238,7 @@ static int on_ticket_made(SSL *ssl, void *arg)
     }
     struct dun_buf note = {0};
     dun_buf_add(&note, &(uint64_t){htobe64((uint64_t)end_s)}, sizeof(uint64_t));
-    if (has_lists(ssl)) tls_crl_fingerprints(chain, &note);
+    if (listener_of(ssl)->profile->is_strict) tls_crl_fingerprints(chain, &note);
     int ok = SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), note.data, note.len);
     dun_buf_deinit(&note);
     return ok;
@@ -268,9 +259,10 @@ static SSL_TICKET_RETURN on_ticket_read(SSL *ssl, SSL_SESSION *session, const un
     if (SSL_SESSION_get0_ticket_appdata(session, &data, &len) == 1 && len >= sizeof note)
         memcpy(&note, data, sizeof note);
     struct dun_slice noted = noted_fingerprints(session);
-    bool predates_lists =
-        has_lists(ssl) && noted.len == 0 && SSL_SESSION_get0_peer(session) != NULL;
-    if (predates_lists || tls_server_find_revoked(listener_of(ssl), noted) != NULL)
+    /* Release 0.5.0 notes the fingerprints only if it has lists. */
+    bool hides_chain = listener_of(ssl)->profile->is_strict && noted.len == 0 &&
+                       SSL_SESSION_get0_peer(session) != NULL;
+    if (hides_chain || tls_server_find_revoked(listener_of(ssl), noted) != NULL)
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     return be64toh(note) > dun_clock_wall_s() ? SSL_TICKET_RETURN_USE_RENEW
                                               : SSL_TICKET_RETURN_IGNORE_RENEW;
@@ -579,8 +571,13 @@ static dun_err use_crl(struct pairs *p, const struct tls_listener *l, struct tls
 {
     char problem[TLS_CRL_PROBLEM_MAX];
     DUN_ASSERT(l->profile->is_strict);
-    p->of[l->index].crl = tls_crl_read(files.crl, files.ca, problem);
-    if (p->of[l->index].crl != NULL) return DUN_OK;
+    struct tls_server *t = l->server;
+    struct tls_crl *crl = p->of[l->index].crl = tls_crl_read(files.crl, files.ca, problem);
+    pthread_rwlock_rdlock(&t->lock);
+    const struct tls_crl *old = t->pairs == NULL ? NULL : t->pairs->of[l->index].crl;
+    bool ok = crl != NULL && tls_crl_may_replace(crl, old, problem);
+    pthread_rwlock_unlock(&t->lock);
+    if (ok) return DUN_OK;
     snprintf(why, why_size, "%s of %s %s", files.crl, l->profile->crl_key, problem);
     return DUN_E_CONFIG;
 }

@@ -69,7 +69,8 @@ void tls_server_destroy(struct tls_server *t); /* NULL is fine; no connection is
 /* Clients get the first pair whose certificate has the name that they ask for, else the first of
  * all. @trusted has an entry for each profile.
  * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired chain would replace valid
- * ones, or with @waits if a chain is not valid yet; @why names the file and what is wrong. */
+ * ones, if older lists would undo a revocation, or with @waits if a chain is not valid yet; @why names
+ * the file and what is wrong. */
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
                         const struct tls_authorities *trusted, bool waits, char *why,
                         size_t why_size) DUN_MUST_USE;

@@ -139,9 +139,8 @@ story('a first list closes a device at a voter and an edge, drops its will, and 
     }
     await at.logged(/ mqtt_certificate_refused .*subject="\/CN=stolen" why="the certificate is revoked" .*mqtt\.crl_file/);
     assert.equal((await logIn(at, namesake.pem)).code, 0);
-    // A ticket from before the first list does not name its chain, so the device shows that once more.
     const renewed = await logIn(at, { ...honest.pem, session: bystander.ticket });
-    assert.deepEqual([renewed.resumed, renewed.code], [false, 0]);
+    assert.deepEqual([renewed.resumed, renewed.code], [true, 0]);
     await resume(at, at, honest.pem);
   }
 });
@@ -151,11 +150,11 @@ for (const isListed of [false, true]) {
     const root = makeAuthority('root');
     const factory = makeAuthority('factory', root);
     const [device, direct] = [factory.issue('/CN=device').pem, root.issue('/CN=direct').pem];
-    const crl = put([root.list()]);
-    const { peer, reload } = await startWith({ client_ca: put([root.text, isListed ? factory.text : '']), crl_file: crl });
+    const mqtt = { client_ca: put([root.text, isListed ? factory.text : '']), crl_file: isListed ? put([root.list()]) : undefined };
+    const { peer, reload } = await startWith(mqtt);
     const open = [await logIn(peer, device), await resume(peer, peer, device)];
     root.revoke(factory);
-    put([root.list()], crl);
+    mqtt.crl_file = put([root.list()], mqtt.crl_file); // This may be the first list, which the ticket predates.
     reload();
     for (const client of open) await assertLockedOut(client);
     await assertNoHandshake(logIn(peer, { ...device, session: open[1].ticket }));
@@ -192,6 +191,31 @@ story('an outdated list of 50,000 applies without a signal, to mosquitto_sub, an
   assert.notEqual(refused.status, 0);
 });
 
+story('a running peer keeps a revocation until a later list or the end of the authority', async () => {
+  const [ca, other] = [makeAuthority('fleet'), makeAuthority('other')];
+  const stolen = ca.issue('/CN=stolen');
+  const earlier = ca.list(OUTDATED);
+  ca.revoke(stolen);
+  const mqtt = { client_ca: put([ca.text, other.text]), crl_file: put([ca.list(), other.list()]) };
+  const { peer, reload } = await startWith(mqtt);
+  const count = (event) => peer.log.filter((line) => event.test(line)).length;
+  for (const lists of [[earlier, other.list()], [other.list()]]) {
+    const refusal = / certificates_refused .*would admit revoked certificates again; it needs the list of \/CN=fleet/;
+    const before = count(refusal);
+    put(lists, mqtt.crl_file);
+    reload();
+    await until('the file is refused', WAIT_MS, () => count(refusal) > before);
+    await assertNoHandshake(logIn(peer, stolen.pem));
+  }
+  await peer.logged(/ renewal_failed .*would admit revoked/, WAIT_MS);
+
+  const successor = makeAuthority('fleet');
+  const { pem } = successor.issue('/CN=namesake'); // with the revoked serial number
+  put([successor.text, other.text], mqtt.client_ca);
+  reload();
+  await until('the new authority counts', WAIT_MS, () => logIn(peer, pem).then((client) => client.code === 0, () => false));
+});
+
 story('a reload closes the connections of a disabled user, and drops their wills', async () => {
   const ca = makeAuthority('fleet');
   const ann = { username: 'ann', password: 'secret-of-ann' };
@@ -214,7 +238,7 @@ story('a reload closes the connections of a disabled user, and drops their wills
   await assertOnlyWill(watcher, bystander, 'office');
 });
 
-story("only with Mosquitto's ACL file, a reload closes a user that is removed or has a new password", async () => {
+story("with or without Mosquitto's ACL file, a reload closes a user that is removed or has a new password", async () => {
   for (const more of [{}, { acl_file: put(['pattern read nothing\n']) }]) {
     const names = ['removed', 'changed', 'disabled'];
     const mqtt = { ...more, users: Object.fromEntries(names.map((name) => [name, { password: name }])) };
@@ -226,7 +250,7 @@ story("only with Mosquitto's ACL file, a reload closes a user that is removed or
     mqtt.users.disabled.disabled = true;
     reload();
     await assertLockedOut(disabled);
-    for (const client of [removed, changed]) await (more.acl_file ? assertLockedOut(client) : client.ping());
+    for (const client of [removed, changed]) await assertLockedOut(client);
     await bystander.ping();
   }
 });

@@ -208,6 +208,168 @@ static void a_wrong_file_is_explained(void **state)
     assert_string_equal(problem, "cannot be read: Is a directory");
 }
 
+/* Appends a list of "other", with @before in front of each line and @after at its end. */
+static void add_pasted_list(const char *before, struct dun_slice after)
+{
+    struct dun_buf earlier = text;
+    text = (struct dun_buf){0};
+    add_list("other", 9, 1);
+    for (struct dun_slice rest = dun_buf_view(&text); rest.len > 0;) {
+        dun_buf_str(&earlier, before);
+        dun_buf_slice(&earlier, dun_slice_take(&rest, '\n'));
+        dun_buf_slice(&earlier, after);
+    }
+    dun_buf_deinit(&text);
+    text = earlier;
+}
+
+static void a_pasted_list_applies(void **state)
+{
+    (void)state;
+    static const char *const forms[][3] = {{"", "  ", "\n"},
+                                           {"", "\t", " \r\n"},
+                                           {"", "", "\r"},
+                                           {"", "", "\\n"},
+                                           {"\n\xef\xbb\xbf", "", "\r\n"},
+                                           {"# other\nCertificate Revocation List:\n  ", "", "\n"}};
+    for (size_t i = 0; i < DUN_COUNT(forms); i++) {
+        text.len = 0;
+        add_list("root", 9, 1);
+        dun_buf_str(&text, forms[i][0]);
+        add_pasted_list(forms[i][1], dun_slice_str(forms[i][2]));
+        if (!load()) fail_msg("form %zu %s", i, problem);
+        assert_non_null(find(root, 9));
+        assert_non_null(find(other, 9));
+    }
+}
+
+static void replace_all(size_t from, const char *old, const char *new)
+{
+    size_t len = strlen(old);
+    assert_int_equal(len, strlen(new));
+    for (uint8_t *at; (at = memmem(text.data + from, text.len - from, old, len)) != NULL;)
+        memcpy(at, new, len);
+}
+
+static void a_list_that_cannot_be_read_is_not_skipped(void **state)
+{
+    (void)state;
+    static const char *const damages[][3] = {{"-----BEGIN", "#----BEGIN", "damaged"},
+                                             {"-----BEGIN", "-----begin", "damaged"},
+                                             {"-----", "=====", "damaged"},
+                                             {"X509 CRL", "PKCS7 CR", "is no X509 CRL"}};
+    for (size_t i = 0; i < DUN_COUNT(damages); i++) {
+        add_list("root", 9, 1);
+        size_t first = text.len;
+        add_list("other", 9, 1);
+        replace_all(first, damages[i][0], damages[i][1]);
+        assert_refused(damages[i][2]);
+    }
+    add_list("root", 9, 1);
+    add_pasted_list("> ", dun_slice_str("\n"));
+    assert_refused("damaged");
+    add_list("root", 9, 1);
+    add_pasted_list("", dun_slice("\n", 2));
+    assert_refused("UTF-16");
+}
+
+#define NUMBER(n) "2.5.29.20=DER:02:01:0" #n
+#define DELTA_TO(n) "2.5.29.27=critical,DER:02:01:0" #n
+#define SCOPE(der) "2.5.29.28=critical,DER:" der
+#define DEVICES SCOPE("30:03:81:01:FF")
+#define AUTHORITIES SCOPE("30:03:82:01:FF")
+#define PART(n) SCOPE("30:07:A0:05:A0:03:86:01:3" #n)
+
+/* The list revokes @serial, and was issued @issued_s after 1970. @extension is "OID=VALUE" or NULL. */
+static void add_dated_list(const char *issuer, long serial, time_t issued_s, const char *extension)
+{
+    X509_CRL *list = make_list(issuer, serial, 1);
+    ASN1_TIME *issued = ASN1_TIME_set(NULL, issued_s);
+    X509_CRL_set1_lastUpdate(list, issued);
+    ASN1_TIME_free(issued);
+    if (extension != NULL) {
+        char oid[16] = "";
+        memcpy(oid, extension, strcspn(extension, "="));
+        X509_EXTENSION *made = X509V3_EXT_nconf(NULL, NULL, oid, strchr(extension, '=') + 1);
+        assert_int_equal(X509_CRL_add_ext(list, made, -1), 1);
+        X509_EXTENSION_free(made);
+    }
+    append(list, issuer, PEM_write_bio_X509_CRL);
+}
+
+static void a_part_counts_only_beside_the_rest(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *first, *second, *problem;
+    } t[] = {{DELTA_TO(2), NULL, "list 2 (/CN=root) is a delta"},
+             {DELTA_TO(2), NUMBER(1), "is a delta"},
+             {DELTA_TO(2), NUMBER(2), NULL},
+             {DEVICES, NULL, "covers only some"},
+             {AUTHORITIES, NULL, "covers only some"},
+             {SCOPE("30:04:83:02:06:40"), NULL, "covers only some"}, /* one reason */
+             {DEVICES, AUTHORITIES, NULL},
+             {PART(1), PART(2), NULL},
+             {SCOPE("05:00"), NUMBER(1), "damaged extension"},
+             {"1.2.3.4=critical,DER:05:00", NUMBER(1), "unknown critical extension"},
+             {"1.2.3.4=DER:05:00", NUMBER(1), NULL}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        text.len = 0;
+        add_dated_list("other", 5, 1, NUMBER(9));
+        add_dated_list("root", 7, 1, t[i].first);
+        if (t[i].second != NULL) add_dated_list("root", 8, 1, t[i].second);
+        if (t[i].problem != NULL) {
+            assert_refused(t[i].problem);
+            continue;
+        }
+        if (!load()) fail_msg("row %zu %s", i, problem);
+        assert_true(find(root, 7) != NULL && find(root, 8) != NULL);
+    }
+}
+
+/* Compares the lists that were added since with those that were loaded last, which stay. */
+static bool may_replace(void)
+{
+    struct tls_crl *old = crl;
+    crl = NULL;
+    assert_true(load());
+    bool may = tls_crl_may_replace(crl, old, problem);
+    tls_crl_destroy(crl);
+    crl = old;
+    text.len = 0;
+    return may;
+}
+
+static void only_a_later_list_ends_a_revocation(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *issuer;
+        long serial;
+        time_t issued_s;
+        const char *extension;
+        bool may;
+    } t[] = {{"middle", 7, 99, NULL, true},   {"middle", 8, 99, NUMBER(6), false},
+             {"middle", 8, 100, NULL, false}, {"middle", 8, 100, NUMBER(6), true},
+             {"middle", 8, 101, NULL, true},  {"middle", 8, 101, PART(1), false},
+             {"other", 7, 101, NULL, false},  {"root", 2, 1, NULL, true /* revokes "middle" */}};
+    add_dated_list("middle", 7, 100, NUMBER(5));
+    assert_true(load());
+    text.len = 0;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        add_dated_list(t[i].issuer, t[i].serial, t[i].issued_s, t[i].extension);
+        if (may_replace() != t[i].may) fail_msg("row %zu", i);
+    }
+    assert_non_null(strstr(problem, "the list of /CN=middle from 1970-01-01"));
+
+    add_dated_list("root", 7, 100, NUMBER(5));
+    add_dated_list("root", 8, 101, DELTA_TO(5));
+    assert_true(load());
+    text.len = 0;
+    add_dated_list("root", 7, 100, NUMBER(5));
+    assert_false(may_replace());
+}
+
 static void every_cut_within_a_list_is_noticed(void **state)
 {
     (void)state;
@@ -265,6 +427,10 @@ int main(void)
         cmocka_unit_test_teardown(names_are_compared_as_in_a_chain, forget_lists),
         cmocka_unit_test_teardown(a_list_becomes_outdated, forget_lists),
         cmocka_unit_test_teardown(a_wrong_file_is_explained, forget_lists),
+        cmocka_unit_test_teardown(a_pasted_list_applies, forget_lists),
+        cmocka_unit_test_teardown(a_list_that_cannot_be_read_is_not_skipped, forget_lists),
+        cmocka_unit_test_teardown(a_part_counts_only_beside_the_rest, forget_lists),
+        cmocka_unit_test_teardown(only_a_later_list_ends_a_revocation, forget_lists),
         cmocka_unit_test_teardown(every_cut_within_a_list_is_noticed, forget_lists)};
     return cmocka_run_group_tests(tests, create_files, remove_files);
 }
