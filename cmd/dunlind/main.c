@@ -134,13 +134,11 @@ static void add_mqtt_listeners(const struct app *a, const struct config *c, stru
 
 static void add_listeners(const struct app *a, const struct config *c, struct loop_config *lc)
 {
-    /* In the order of the words of client.metrics. */
-    static const enum metrics_access metrics[] = {METRICS_TRUSTED, METRICS_ALL, METRICS_NONE};
     struct loop_listener client = {
         .stream = a->tls != NULL ? &stream_tls : &stream_tcp,
         .carrier = a->tls != NULL ? tls_server_listener(a->tls, TLS_CLIENT) : NULL,
         .protocol = &protocol_http,
-        .metrics = metrics[c->client_metrics],
+        .metrics = (enum metrics_access)c->client_metrics, /* its words are in that order */
         /* Only after its handshake does a device on a slow link show that it wants /mqtt. */
         .first_s = a->tls != NULL && c->mqtt.namespace != NULL ? MQTT_LOGIN_WAIT_S : 0};
     for (uint32_t i = 0; i < c->client_listen.count; i++) {

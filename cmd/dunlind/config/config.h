@@ -155,7 +155,7 @@ struct config {
     struct config_list tls_certs, tls_keys; /* files, in pairs; none: no TLS */
     char *tls_key_pem;                      /* instead of tls_keys, for one certificate */
     uint32_t tls_kernel;                    /* client.tls.ktls: 0 off, 1 auto */
-    uint32_t client_metrics;                /* 0 trusted, 1 all, 2 none */
+    uint32_t client_metrics;                /* 0 none, 1 trusted, 2 all */
     uint32_t forwarded_header;              /* enum forwarded_header */
     char *gossip_listen, *replication_listen;
     char *admin_listen;                                                /* or CONFIG_NONE */

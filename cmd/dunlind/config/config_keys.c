@@ -43,7 +43,7 @@ static const struct key keys[] = {
      "127.0.0.0/8, ::1"},
     {"client.forwarded_header", WORD, AT(forwarded_header), 0, 0,
      "auto, x-forwarded-for, forwarded, none", 0, NULL},
-    {"client.metrics", WORD, AT(client_metrics), 0, 0, "trusted, all, none", 0, NULL},
+    {"client.metrics", WORD, AT(client_metrics), 0, 0, "none, trusted, all", 0, NULL},
     {"client.assign", TEXT, AT(assign), 1, 16, NULL, 0, "ip_port"},
     {"client.compression", BOOL, AT(compression), 0, 0, NULL, 0, NULL},
     {"client.insecure", BOOL, AT(insecure), 0, 0, NULL, 0, NULL},

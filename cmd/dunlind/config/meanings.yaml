@@ -207,7 +207,7 @@
 - key: client.metrics
   meaning: >-
     Who may read the [metrics and the status page on the client port](../run/production.md#metrics-on-the-client-port):
-    `trusted` addresses, `all`, or `none`.
+    `none`, `trusted` addresses, or `all`.
 
 - |
   ## Limits for clients

@@ -143,7 +143,7 @@ const stories = {
       new Machine(53, { first: 'ip addr add 2001:db8::53/64 dev eth0 nodad' }),
     ];
     publish(...machines.map((machine) => `${machine.v4} mixed.test`));
-    const list = NAMES.map((name, i) => new Peer(name, machines[i], 'mixed.test:7946'));
+    const list = NAMES.map((name, i) => new Peer(name, machines[i], 'mixed.test:7946', { more: ['--set', 'client.metrics=trusted'] }));
     await allReady(list);
     for (const port of [8000, 7948])
       assert.deepEqual(await Promise.all(machines.map((machine) => machine.families(port))), ['v4,v6', 'v4', 'v4']);

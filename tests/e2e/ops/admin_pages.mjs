@@ -6,7 +6,7 @@ import { eventStream, request } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 
-const config = 'client: {allowed_origins: ["*", "http://listed.example:7948"], advertise: "push.corp.example:443"}\n';
+const config = 'client: {allowed_origins: ["*", "http://listed.example:7948"], advertise: "push.corp.example:443", metrics: trusted}\n';
 const [peer] = (await startCluster({ peers: 1, config })).peers;
 const URLS = [
   ...['/', '/metrics', '/status', '/readyz'].map((path) => peer.admin + path),

@@ -172,7 +172,7 @@ story('after a PROXY header, the headers count only if it names a proxy', async 
 });
 
 story('a request through a local proxy has no right of loopback', async () => {
-  const [peer] = (await startCluster({ peers: 1 })).peers;
+  const [peer] = (await startCluster({ peers: 1, extra: ['--set', 'client.metrics=trusted'] })).peers;
   const post = async (path, headers) => (await request(peer.admin + path, { method: 'POST', body: '{}', headers })).status;
   for (const headers of [from('192.0.2.1'), from('127.0.0.1'), { Forwarded: 'for=unknown' }, { 'X-Real-IP': '::1' }]) {
     assert.equal(await post('/dashboard/api/busiest', headers), 403);

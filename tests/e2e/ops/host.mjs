@@ -43,7 +43,8 @@ function statusThroughProxy(port, header) {
 }
 
 for (const [mode, trusted, other] of [
-  [undefined, 200, 404],
+  [undefined, 404, 404],
+  ['trusted', 200, 404],
   ['all', 200, 200],
   ['none', 404, 404],
 ]) {

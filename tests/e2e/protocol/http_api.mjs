@@ -410,7 +410,6 @@ story('pages for operators', async () => {
   const page = await request(`${n1.admin}/`);
   assert.match(page.headers['content-type'], /^text\/html/);
   assert.match(page.text, /n1/);
-  const relayed = { headers: { 'X-Forwarded-For': '192.0.2.7' } };
   for (const path of ['/metrics', '/'])
-    assert.equal((await request(`${n1.url}${path}`, relayed)).status, 404, `${path} is not for clients`);
+    assert.equal((await request(`${n1.url}${path}`)).status, 404, `${path} is not for clients`);
 });
