@@ -221,7 +221,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->backend = config_backend(c);
     o->mqtt = config_mqtt(c);
     o->issuer = c->token_issuer;
-    o->audience = c->token_audience;
+    o->audience = token_audience(c);
     o->token_ops = keys_token_ops(&a->keys);
     for (uint32_t i = 0; i < c->origins.count; i++)
         o->origins[o->origin_count++] = c->origins.at[i];
@@ -276,11 +276,6 @@ static void warn_about_access(const struct app *a, const struct config *c)
         dun_log(&a->log, DUN_LOG_WARN,
                 "no_secrets why=\"no client can connect, and no backend can publish\" remedy=\"set "
                 "token.hmac_secret and api.key, or try things out with --dev\"");
-    if (token_takes_any_audience(c))
-        dun_log(
-            &a->log, DUN_LOG_WARN,
-            "any_audience why=\"every token that is signed with a key of token.jwks_url is good "
-            "here, also one for another application\" remedy=\"set token.audience\"");
 }
 
 static struct dun_slice take_quoted(struct dun_slice *rest)
@@ -557,10 +552,6 @@ static int check_host(struct config *c, struct dun_cgroup_limits available, bool
         dun_buf_str(&notes,
                     "neither token.hmac_secret nor api.key is set, so no client can connect "
                     "and no backend can publish\n");
-    if (token_takes_any_audience(c))
-        dun_buf_str(&notes,
-                    "token.audience is not set, so the tokens that token.jwks_url signs for other "
-                    "applications are good here too\n");
     if (resources_memory_short(c, available, &notes)) dun_buf_byte(&notes, '\n');
     listen_try(c, &notes);
     if (c->store_dir != NULL) check_directory(c, restored, &notes);

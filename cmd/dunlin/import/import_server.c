@@ -292,7 +292,12 @@ static void import_tokens(struct import *im)
         find_top(im, "client.token.hmac_previous_secret_key", NULL),
         find_top(im, "client.token.rsa_public_key", "token_rsa_public_key"),
         find_top(im, "client.token.ecdsa_public_key", "token_ecdsa_public_key")};
+    bool has_audience = top_text(im, "client.token.audience", "token_audience") != NULL;
     if (source_text(&im->source, url) != NULL) {
+        if (!has_audience)
+            note_at(im, NOTE_REFUSED, url,
+                    "a provider's keys need an audience; set token.audience to the aud claim of "
+                    "your tokens, or to none if they have no aud");
         if (strstr(url->text, "{{") != NULL)
             note_at(im, NOTE_FIX, url, "is left out; set token.jwks_url to the keys of one issuer");
         else
@@ -311,9 +316,13 @@ static void import_tokens(struct import *im)
     }
     import_secret(im, keys[0], "token.hmac_secret");
     import_secret(im, keys[1], "token.hmac_secret_previous");
-    for (size_t i = 2; i < DUN_COUNT(keys); i++)
-        if (source_text(&im->source, keys[i]) != NULL)
-            result_item(&im->result, "token.public_keys", dun_slice_str(keys[i]->text));
+    for (size_t i = 2; i < DUN_COUNT(keys); i++) {
+        if (source_text(&im->source, keys[i]) == NULL) continue;
+        result_item(&im->result, "token.public_keys", dun_slice_str(keys[i]->text));
+        if (!has_audience)
+            note_at(im, NOTE_DIFFERS, keys[i],
+                    "a token with the claim aud is refused, unless you set token.audience to it");
+    }
 }
 
 static void make_api_key(struct import *im)

@@ -2,7 +2,6 @@
 #include "cmd/dunlind/config/config_merge.h"
 
 #include "base/alloc.h"
-#include "cmd/dunlind/config/config_token.h"
 #include "transport/protocol/mqtt/users.h"
 
 #include <string.h>
@@ -182,9 +181,7 @@ void config_merge_check(const struct config *used, const struct config *next, st
         {api_is_locked, "api.key", "the API would refuse all, as client.insecure stays false"},
         {admits_no_client, "token",
          "no client could connect, as token.jwks_url, backend.connect_url and client.insecure "
-         "stay unset"},
-        {token_takes_any_audience, "token.audience",
-         "tokens for other applications would be accepted, as token.jwks_url stays set"}};
+         "stay unset"}};
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
         if (states[i].holds(merged) && !states[i].holds(used) && !states[i].holds(next))
             config_fault(merged, &(struct config_source){0},

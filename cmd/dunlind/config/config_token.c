@@ -157,9 +157,22 @@ const char *token_url_fault(const char *url, struct client_servers *out)
     return "it must be https:// unless the host is this one";
 }
 
-bool token_takes_any_audience(const struct config *c)
+const char *token_audience(const struct config *c)
 {
-    return c->jwks_url != NULL && c->token_audience == NULL;
+    bool none = c->token_audience == NULL || strcmp(c->token_audience, "none") == 0;
+    return none ? NULL : c->token_audience;
+}
+
+/* A provider signs the tokens of all its applications with the same keys. */
+static void check_audience(struct config *c)
+{
+    if (c->token_audience != NULL || (c->jwks_url == NULL && c->jwks_file == NULL)) return;
+    const char *key = c->jwks_url != NULL ? "token.jwks_url" : "token.jwks_file";
+    config_fault(
+        c, config_source_of(c, key),
+        "token.audience: is required with %s, or tokens for other applications would pass; "
+        "set it to the aud claim of your tokens, or to none if they have no aud",
+        key);
 }
 
 void token_check(struct config *c)
@@ -179,4 +192,5 @@ void token_check(struct config *c)
     else if (why != NULL)
         config_fault(c, config_source_of(c, "token.jwks_url"), "token.jwks_url: \"%.*s\": %s",
                      config_url_shown(c->jwks_url), c->jwks_url, why);
+    check_audience(c);
 }

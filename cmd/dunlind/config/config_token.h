@@ -10,7 +10,7 @@
 void token_check(struct config *c);
 /* Parses an address of a key set. Returns why keys must not be fetched from it, or NULL. */
 const char *token_url_fault(const char *url, struct client_servers *out);
-/* Are tokens for other applications accepted? A provider signs all with the same keys. */
-bool token_takes_any_audience(const struct config *c);
+/* The audience that every token must name, or NULL. */
+const char *token_audience(const struct config *c);
 
 #endif

@@ -302,10 +302,9 @@
   default: any issuer
   meaning: The value that every token must have in its `iss` claim.
 - key: token.audience
-  default: any audience
   meaning: >-
-    The value that every token must have in its `aud` claim. Set it if your identity provider also signs tokens for
-    other applications.
+    The value that every token must have in its `aud` claim, or `none` if your tokens [have no
+    audience](../build/auth.md#the-audience). It is required with `token.jwks_url` or `token.jwks_file`.
 
 - |
   A public key for tokens may be:

@@ -73,7 +73,7 @@ story('a peer names each setting that it lacks, and a reload cures it', async ()
   await lacks(edge, 'api.key');
   assert.deepEqual([...edge.log, ...peers[0].log].filter((line) => / ready name=/.test(line)), []);
   const set = write('keys.json', JSON.stringify({ keys: [right.export({ format: 'jwk' })] }));
-  await change(edge, { ...WHOLE, token: { hmac_secret: OLD, jwks_file: set } });
+  await change(edge, { ...WHOLE, token: { hmac_secret: OLD, jwks_file: set, audience: 'none' } });
   await change(own, { ...BARE, cluster: { key: KEY_1, own_credentials: true } });
   for (const peer of [edge, own]) await peer.ready();
 
@@ -90,7 +90,7 @@ story('a mirror of the key set and a backend of its own will do', async () => {
   const server = http.createServer((req, res) => res.end(JSON.stringify({ keys: [req.url === '/other' ? wrong : right] })));
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const url = (path) => `http://127.0.0.1:${server.address().port}/${path}`;
-  const using = (path) => ({ ...BARE, token: { jwks_url: url(path) }, backend: { connect_url: url(path) } });
+  const using = (path) => ({ ...BARE, token: { jwks_url: url(path), audience: 'app' }, backend: { connect_url: url(path) } });
   const { peers: [voter], edges } = await new Cluster({ peers: 1, edges: 3, config }).plan();
   await start(voter, using('keys')).ready();
   await start(edges[0], using('mirror')).ready();

@@ -196,7 +196,8 @@ story('what needs a change gives status 1, and is named', async () => {
     [{ http_api: { key: '${CENTRIFUGO_VAR_api-key}' } }, /http_api.key: is left out, because dunlind would not expand/],
     [{ http_api: { key: '$${CENTRIFUGO_VAR_key}' } }, /http_api.key: is left out, because dunlind would not expand/],
     [{ http_api: { key: 'a-long-start-with-a-sign!${CENTRIFUGO_VAR_k}' } }, /the variable CENTRIFUGO_VAR_k is not set/],
-    [{ token_jwks_public_endpoint: 'http://login.example/keys' }, /dunlind refuses: token.jwks_url: .*https/],
+    [{ token_jwks_public_endpoint: 'http://login.example/keys', token_audience: 'app' }, /dunlind refuses: token.jwks_url: .*https/],
+    [{ token_jwks_public_endpoint: 'https://login.example/keys' }, /token_jwks_public_endpoint: .* set token.audience/],
   ]) {
     const it = await importedJson(config);
     assert.equal(it.status, 1, JSON.stringify(config));

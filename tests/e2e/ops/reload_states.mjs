@@ -35,7 +35,7 @@ story('a mix that --check forbids, or that locks everybody out, is refused', asy
   const certified = `api: {key: ${KEY}, client_ca: ${first.cert}}\nclient: {tls: {cert: ${tls.cert}, key: ${tls.key}}}\n`;
   await refused(peer, certified + WITH_SECRET, /api\.client_ca: .* only with TLS/);
   await refused(peer, `${WITH_SECRET}client: {insecure: true}\n`, /the API would refuse all/);
-  await refused(peer, `${WITH_KEY}token: {jwks_url: "http://127.0.0.1:1/"}\n`, /no client could connect/);
+  await refused(peer, `${WITH_KEY}token: {audience: app, jwks_url: "http://127.0.0.1:1/"}\n`, /no client could connect/);
   assert.equal(await info(peer, { 'X-API-Key': KEY }), 200);
   await reload(peer, WITH_SECRET + cookies, / reloaded changed=api\.key$/); // the operator means it
 });

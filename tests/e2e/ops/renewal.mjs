@@ -60,7 +60,7 @@ for (const name of Object.keys(first.files)) symlinkSync(`..data/${name}`, at(na
 const settings = {
   cluster: { key_file: at('cluster.key') },
   api: { key_file: at('api.key'), client_ca: at('ca.crt'), keys: { billing_file: at('billing.key') }, scopes: { billing: 'channels' } },
-  token: { hmac_secret_file: at('token.secret'), public_keys: [at('token.pem')], jwks_file: at('jwks.json') },
+  token: { hmac_secret_file: at('token.secret'), public_keys: [at('token.pem')], jwks_file: at('jwks.json'), audience: 'none' },
 };
 const cluster = await startCluster({ peers: 1, config: JSON.stringify(settings), tls: { cert: at('tls.crt'), key: at('tls.key') } });
 const [peer] = cluster.peers;

@@ -116,7 +116,7 @@ story('token.jwks_ca_file does the same for token.jwks_url', async (t) => {
   const port = await freePort();
   server.listen(port, '127.0.0.1');
   t.after(() => server.close());
-  const start = (more) => startPeer(JSON.stringify({ token: { jwks_url: `https://127.0.0.1:${port}/keys`, ...more } }));
+  const start = (more) => startPeer(JSON.stringify({ token: { audience: 'app', jwks_url: `https://127.0.0.1:${port}/keys`, ...more } }));
   await (await start({ jwks_ca_file: tls.cert })).logged(/jwks_loaded/);
   await (await start({})).logged(/jwks_failed .*name who signed it with token\.jwks_ca_file"/);
 });

@@ -1,4 +1,4 @@
-// An empty key set withdraws its keys, and a broken one does not. Unsafe uses of token.jwks_url are reported.
+// An empty key set withdraws its keys, and a broken one does not. Unsafe uses of a key set are refused.
 import assert from 'node:assert/strict';
 import { sign } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ const becomes = (peer, good) =>
 
 story('a file', async () => {
   const file = join(scratchDir(), 'set.json');
-  const config = `token: {jwks_file: ${file}}\n`;
+  const config = `token: {jwks_file: ${file}, audience: none}\n`;
   writeFileSync(file, FULL);
   const [peer] = (await startCluster({ peers: 1, config, extra: ['--set', 'workers=1'] })).peers;
   for (const broken of ['', '{}', '{"keys":null}', '{"keys":[7]}', '{"keys":[{"kty":"RSA"}]}']) {
@@ -49,9 +49,8 @@ story('an address', async () => {
   let served = FULL;
   const provider = http.createServer((_req, res) => res.end(served)).unref();
   await new Promise((resolve) => provider.listen(0, '127.0.0.1', resolve));
-  const config = `token: {issuer: login, jwks_url: "http://127.0.0.1:${provider.address().port}/"}\n`;
+  const config = `token: {issuer: login, audience: none, jwks_url: "http://127.0.0.1:${provider.address().port}/"}\n`;
   const [peer] = (await startCluster({ peers: 1, config, extra: ['--set', 'workers=1'] })).peers;
-  await peer.logged(/ any_audience /); // an issuer signs for all its applications
   await becomes(peer, true);
   for (const [set, logged, good] of [
     [EMPTY, / jwks_empty /, false],
@@ -66,9 +65,23 @@ story('an address', async () => {
 });
 
 story('only a loopback address may serve the set without TLS', async () => {
-  const check = (host) => run(dunlind, ['--check', '--set', `token.jwks_url=http://${host}/`]).exited; // fetches nothing
+  // This fetches nothing.
+  const check = (host) => run(dunlind, ['--check', '--set', 'token.audience=app', '--set', `token.jwks_url=http://${host}/`]).exited;
   for (const host of ['127.keys.example', '127.0.0.1.example', 'localhost.example'])
     assert.match((await check(host)).stderr, /it must be https/, host);
   for (const host of ['127.0.0.2', '[0:0::1]', 'LOCALHOST'])
-    assert.match((await check(host)).stderr, /token\.audience is not set/, host);
+    assert.doesNotMatch((await check(host)).stderr, /token\.jwks_url/, host);
+});
+
+story('a set needs an audience, also after a reload', async () => {
+  const file = join(scratchDir(), 'provider.json');
+  writeFileSync(file, FULL);
+  const address = 'http://127.0.0.1:1/';
+  for (const setting of [`token.jwks_file=${file}`, `token.jwks_url=${address}`]) {
+    const { status, stderr } = await run(dunlind, ['--check', '--set', setting, '--set', 'token.issuer=login']).exited;
+    assert.equal(status, 78);
+    assert.match(stderr, /token\.audience: is required with token\.jwks_.* or to none/);
+  }
+  const [peer] = (await startCluster({ peers: 1, config: `token: {audience: app, jwks_url: "${address}"}\n` })).peers;
+  await reload(peer, `token: {hmac_secret: a secret that is long enough}\n`, / reload_refused /); // the address stays until a restart
 });

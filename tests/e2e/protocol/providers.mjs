@@ -35,7 +35,7 @@ function file(name, content) {
 }
 
 async function startPeer(tokenKeys, env) {
-  const config = JSON.stringify({ token: tokenKeys, workers: 2, namespaces: [{ name: '' }] });
+  const config = JSON.stringify({ token: { audience: 'none', ...tokenKeys }, workers: 2, namespaces: [{ name: '' }] });
   return (await startCluster({ peers: 1, config, env })).peers[0];
 }
 
@@ -228,7 +228,7 @@ story('every key of a PEM file counts', async () => {
   await peer.logged(/ config_warning .*keys.pem: key 2 is left out: it is damaged/);
 
   const check = async (key, name, text) =>
-    (await run(dunlind, ['--check', '--set', `token.${key}=${join(scratchDir(), file(name, text))}`]).exited).stderr;
+    (await run(dunlind, ['--check', '--set', 'token.audience=app', '--set', `token.${key}=${join(scratchDir(), file(name, text))}`]).exited).stderr;
   assert.match(await check('public_keys', 'nine.pem', blocks[0].repeat(9)), /9 keys for RS256 have no kid, and only the first 8/);
   assert.match(await check('public_keys', 'wide.pem', Buffer.from(`\ufeff${blocks[0]}`, 'utf16le')), /UTF-16/);
   assert.match(await check('jwks_file', 'comma.json', '{"keys": [\n{},]}'), /invalid JSON at line 2, column 4/);
@@ -271,10 +271,23 @@ story('claims come as libraries write them, and the log names a wrong one', asyn
     assert.equal(await outcome(peer, of({ [claim]: value })), code, claim);
     await peer.logged(new RegExp(` token_refused claim=${claim} `));
   }
-  await peer.logged(/ claim=iss value="'login\/'" /);
+  await peer.logged(/ claim=iss value="\\"login\/\\"" /);
   far.batch({ subscribe: { channel: 'b', token: await of({ channel: 'c' }) } });
   await peer.logged(/ token_refused claim=channel .*subscribes to/);
   far.close();
+});
+
+story('without an audience of ours, a public key admits only tokens that name none', async () => {
+  const secret = 'a secret that only our backend has';
+  const keys = { hmac_secret: secret, public_keys: [await exportSPKI(rsa.publicKey)] };
+  for (const audience of [undefined, 'none']) {
+    const peer = await startPeer({ ...keys, audience });
+    const of = (aud) => token(rsa, 'RS256', undefined, { sub: 'ann', aud });
+    for (const aud of [undefined, null, '', []]) assert.equal(await outcome(peer, of(aud)), 'ok', JSON.stringify(aud));
+    for (const aud of ['shop', ['shop'], 'none']) assert.equal(await outcome(peer, of(aud)), 3500, JSON.stringify(aud));
+    await peer.logged(/ token_refused claim=aud .*token\.audience/);
+    assert.equal(await outcome(peer, token({ privateKey: Buffer.from(secret) }, 'HS256', undefined, { sub: 'ann', aud: 'shop' })), 'ok');
+  }
 });
 
 story('a redirect is followed, but not for ever, and not from https to http', async () => {
