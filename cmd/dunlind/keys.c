@@ -42,7 +42,8 @@ static void apply_settings(struct keys *k, const struct config *c)
     const struct jwt_keyring *set = &k->key_set;
     k->wire(k->ctx, c, &lc);
     uint32_t room = JWT_KEYS_MAX - o->token_key_count;
-    for (uint32_t i = 0; i < set->count && i < room; i++)
+    o->fetched_key_count = set->count < room ? set->count : room;
+    for (uint32_t i = 0; i < o->fetched_key_count; i++)
         o->token_keys[o->token_key_count++] = set->keys[i];
     if (set->count + set->overflow > room)
         dun_log(k->log, DUN_LOG_ERROR,

@@ -58,9 +58,10 @@ struct header {
     struct dun_slice kid; /* empty if it has none */
 };
 
-/* Does one of the keys that the header allows make this signature? */
+/* Does one of the keys that the header allows make this signature? If so, *@index is that key's. */
 static dun_err check_signature(const struct parts *p, const struct header *h,
-                               const struct jwt_policy *policy, struct dun_buf *scratch)
+                               const struct jwt_policy *policy, struct dun_buf *scratch,
+                               size_t *index)
 {
     struct dun_slice given;
     uint32_t tries = 0;
@@ -70,6 +71,7 @@ static dun_err check_signature(const struct parts *p, const struct header *h,
     for (size_t i = 0; i < policy->key_count && h->kid.len > 0; i++) {
         const struct jwt_key *k = &policy->keys[i];
         if (!dun_slice_eq(k->id, h->kid)) continue;
+        *index = i;
         if (jwt_key_signed(k, h->alg, p->signed_text, given)) return DUN_OK;
         named = true; /* for another algorithm it may be there once more */
     }
@@ -78,6 +80,7 @@ static dun_err check_signature(const struct parts *p, const struct header *h,
         const struct jwt_key *k = &policy->keys[i];
         if (k->id.len > 0 && h->kid.len > 0) continue; /* it is another */
         if (!jwt_alg_is_secret(h->alg) && jwt_key_has(k, h->alg)) tries++;
+        *index = i;
         if (jwt_key_signed(k, h->alg, p->signed_text, given)) return DUN_OK;
     }
     return h->kid.len == 0 ? DUN_E_DENIED : DUN_E_UNKNOWN;
@@ -335,7 +338,7 @@ static bool is_text(struct dun_slice value, const char *text)
            json_key_is(dun_slice(value.data + 1, value.len - 2), text);
 }
 
-static bool has_audience(struct dun_slice aud, const char *audience)
+bool jwt_has_audience(struct dun_slice aud, const char *audience)
 {
     struct json_iter it;
     struct json_member m;
@@ -362,7 +365,7 @@ static dun_err check_claims(const struct raw_claims *raw, const struct jwt_claim
     if (p->issuer != NULL && !dun_slice_is(c->iss, p->issuer))
         return refuse(r, DUN_E_DENIED, "iss", "it must equal token.issuer");
     r->value = raw->aud;
-    if (p->audience != NULL && !has_audience(raw->aud, p->audience))
+    if (p->audience != NULL && !jwt_has_audience(raw->aud, p->audience))
         return refuse(r, DUN_E_DENIED, "aud", "it must name token.audience");
     /* A private key may sign for other applications too (RFC 7519, 4.1.3). A secret is ours alone. */
     bool names_audience = !is_empty(raw->aud) && !dun_slice_is(raw->aud, "\"\"");
@@ -388,7 +391,8 @@ dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy, stru
     dun_buf_reserve(scratch, 5 * token.len + 64);
     e = check_header(p.header, scratch, &h);
     if (e != DUN_OK) return e;
-    e = check_signature(&p, &h, policy, scratch);
+    size_t key_index = 0;
+    e = check_signature(&p, &h, policy, scratch, &key_index);
     if (e != DUN_OK) {
         refusal->needs_key =
             e != DUN_E_MALFORMED && h.alg != JWT_ALG_COUNT && !jwt_alg_is_secret(h.alg);
@@ -406,6 +410,7 @@ dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy, stru
     if (!read_date(raw.iat, &c.issued_s)) c.issued_s = 0;
     /* A token must not grant more here than it does in Centrifugo. */
     if (!is_empty(c.subs)) c.channels = dun_slice("", 0);
+    c.key_index = (uint8_t)key_index;
     *out = c;
     return DUN_OK;
 }

@@ -35,6 +35,8 @@ struct jwt_claims {
     struct dun_slice meta;     /* raw; never shown to clients */
     struct dun_slice iss;      /* text */
     struct dun_slice aud;      /* raw string or array */
+    uint8_t key_index;         /* of a verified token: which of the policy's keys has signed it */
+    uint8_t signer;            /* 0, unless the hub sets it; see hub/access/signers.h */
 };
 
 /* What a token must satisfy. */
@@ -79,6 +81,9 @@ static inline size_t jwt_claims_room(struct dun_slice json)
 {
     return 2 * json.len + 8;
 }
+
+bool jwt_has_audience(struct dun_slice aud,
+                      const char *audience); /* @aud as in struct jwt_claims */
 
 /* When the connection or subscription ends: expire_at if given, else exp;
  * 0 = never. */

@@ -144,6 +144,15 @@ void jwt_key_write_public(const struct jwt_key *key, struct dun_buf *out)
     OPENSSL_free(der);
 }
 
+bool jwt_key_equal(const struct jwt_key *a, const struct jwt_key *b)
+{
+    if (a->public == NULL || b->public == NULL)
+        return a->public == b->public && dun_slice_eq(a->secret, b->secret);
+    bool is_equal = EVP_PKEY_eq(a->public, b->public) == 1;
+    ERR_clear_error(); /* Keys of different types leave an error, which TLS would find on this thread. */
+    return is_equal;
+}
+
 struct jwt_key jwt_key_of_secret(struct dun_slice secret)
 {
     return (struct jwt_key){

@@ -66,6 +66,9 @@ dun_err jwt_key_read_id(struct dun_slice value, struct dun_buf *scratch,
 /* Appends the public key in DER, whatever form it was read from. A secret appends nothing. */
 void jwt_key_write_public(const struct jwt_key *key, struct dun_buf *out);
 
+/* Compares only the secrets or the public keys, and not their ids or algorithms. */
+bool jwt_key_equal(const struct jwt_key *a, const struct jwt_key *b);
+
 /* Good for all three HMAC algorithms. It borrows @secret. */
 struct jwt_key jwt_key_of_secret(struct dun_slice secret);
 /* A copy that borrows nothing, for jwt_key_free(). */

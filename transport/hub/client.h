@@ -16,10 +16,12 @@
 
 /* 2. Log in with login_decide(). On LOGIN_WAIT, call backend_begin_body() and backend_ask(), and decide
  * again with what backend_read_verdict() returns. On a grant, call session_settle(). A later token
- * goes through token_verify_renewal(), mistakes_check_claims(), acl_keeps() and access_connection(). */
+ * goes through token_verify_renewal(), mistakes_check_claims(), acl_keeps() and access_connection().
+ * After a reload, review() asks signers_is_withdrawn(), and calls access_review(). */
 #include "transport/hub/access/acl.h"
 #include "transport/hub/access/login.h"
 #include "transport/hub/access/mistakes.h"
+#include "transport/hub/access/signers.h"
 #include "transport/hub/access/token.h"
 #include "transport/hub/conn/backend.h"
 

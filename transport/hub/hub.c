@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/access/signers.h"
 #include "transport/hub/bus/relay.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/large.h"
@@ -58,6 +59,7 @@ void hub_deinit(struct hub *h)
     dun_buf_deinit(&h->scratch);
     dun_buf_deinit(&h->body);
     session_free_chunks(h);
+    signers_deinit(h);
     if (h->hooks.deinit != NULL) h->hooks.deinit(h);
 }
 
@@ -71,6 +73,7 @@ void hub_set_options(struct hub *h, const struct hub_options *options)
         DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel)
             sub_reload(sub);
     }
+    signers_reload(h, options);
     h->options = options;
     session_begin_review(h);
     (void)session_review_some(h);

@@ -88,6 +88,7 @@ struct hub_options {
     bool api_needs_certificate; /* see session.certified */
     struct jwt_key token_keys[JWT_KEYS_MAX];
     uint32_t token_key_count;
+    uint32_t fetched_key_count; /* the last ones of these come from an identity provider */
     struct hub_token_ops token_ops;
     uint32_t token_leeway_s;              /* see struct jwt_policy */
     const char *issuer, *audience;        /* that a token must name; NULL: any */

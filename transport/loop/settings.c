@@ -18,6 +18,7 @@ static void copy_secrets(struct hub_options *to, const struct hub_options *from)
     }
     to->mqtt.users = mqtt_users_ref(from->mqtt.users);
     to->token_key_count = from->token_key_count;
+    to->fetched_key_count = from->fetched_key_count;
     for (uint32_t i = 0; i < from->token_key_count; i++)
         to->token_keys[i] = jwt_key_copy(&from->token_keys[i]);
 }

@@ -251,6 +251,20 @@ story("the API's unsubscribe takes a filter out of a persistent session", async 
   assert.deepEqual(await back.unsubscribe(['jobs/#', '$share/g/jobs/#']), [NO_SUBSCRIPTION, NO_SUBSCRIPTION]);
 });
 
+story('a new token secret closes the clients of the old one, and drops their wills', async () => {
+  const file = join(newDir(), 'secret');
+  writeFileSync(file, SECRET, { mode: 0o600 });
+  const config = { token: { hmac_secret_file: file }, mqtt: { users: { admin: ADMIN } } };
+  const [peer] = (await startMqtt({ peers: 1, config, tree: { publish_patterns: ['wills/#'] } })).peers;
+  const office = await as(peer, 'admin');
+  await office.subscribe('wills/#');
+  const forged = await mqttClient(peer, { ...tokenOf('ann'), will: { topic: 'wills/ann', payload: 'gone' } });
+  writeFileSync(file, `${SECRET}, and new`);
+  peer.signal('SIGHUP');
+  assert.deepEqual((await forged.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
+  assert.deepEqual(await textsUntilNow(office, office, 'wills/end'), []);
+});
+
 /** A certificate for @name that is its own authority. */
 function selfSigned(name) {
   const [cert, key] = ['pem', 'key'].map((end) => join(newDir(), `${name}.${end}`));

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkComplete } from '../lib/check.mjs';
-import { disconnectAll } from '../lib/client.mjs';
+import { disconnectAll, Record, sdkClient } from '../lib/client.mjs';
 import { back, subscribeAll } from '../lib/fleet.mjs';
 import { api, call } from '../lib/http.mjs';
 import { scratchDir, startCluster, story } from '../lib/peers.mjs';
@@ -21,13 +21,13 @@ const DENIED = 103;
 const publish = async (peer, key) =>
   (await api(peer, 'publish', { channel: 'a', data: 1 }, { headers: { 'X-API-Key': key } })).status;
 
-const text = ({ key, secret }, options = '', more = '', others = ['a', 'b']) =>
-  `api: {key: "${key}"}\ntoken: {hmac_secret: "${secret}"}\n${more}namespaces:\n` +
+const text = ({ key, secret, previous }, options = '', more = '', others = ['a', 'b']) =>
+  `api: {key: "${key}"}\ntoken: ${JSON.stringify({ hmac_secret: secret, hmac_secret_previous: previous })}\n${more}namespaces:\n` +
   others.map((name) => `  - {name: ${name}}\n`).join('') +
   `  - {name: "", history_size: 10, history_ttl: 60s, allow_subscribe_for_client: true${options}}\n`;
 
 story('keys, secrets and rights change; faults change nothing', async () => {
-  const [old, next] = [secrets(1), secrets(2)];
+  const [old, next] = [secrets(1), { ...secrets(2), previous: secrets(1).secret }];
   const cluster = await startCluster({ peers: 1, config: text(old) });
   const [peer] = cluster.peers;
   const token = (secret) => jwt(secret, { sub: 'anna', exp: inSeconds(600) });
@@ -50,6 +50,7 @@ story('keys, secrets and rights change; faults change nothing', async () => {
     'namespaces..allow_publish_for_client',
     'namespaces.b.allow_history_for_client',
     'token.hmac_secret',
+    'token.hmac_secret_previous',
   ]);
   await until('the new key counts', 5000, async () => (await publish(peer, next.key)) === 200);
   assert.equal(await publish(peer, old.key), 401);
@@ -57,8 +58,8 @@ story('keys, secrets and rights change; faults change nothing', async () => {
   await connected(peer, { token: token(next.secret) });
   const late = new Raw(peer);
   await late.opened;
-  late.batch({ connect: { token: token(old.secret) } });
-  assert.equal((await late.end()).code, 3500, 'a token of the old secret is refused');
+  late.batch({ connect: { token: token(secrets(3).secret) } });
+  assert.equal((await late.end()).code, 3500, 'a token of another secret is refused');
 
   const more = 'store: {max_memory: 64MiB}\nlog: {level: error}\n';
   const rest = text(next, ', allow_publish_for_client: true, presence: true', more, ['b', 'c']);
@@ -174,6 +175,44 @@ story('joins end with the right to presence, and a tail with the scope of its ke
   assert.ok(!joined().includes('carl'));
   assert.equal(JSON.parse((await kept.read()).value).text, '1');
   await kept.cancel();
+});
+
+story('a withdrawn secret or audience ends the connections that relied on it, and the SDK resumes', async () => {
+  const NEW = secrets(2).secret;
+  const room = { name: 'room', history_size: 10, history_ttl: '600s', allow_subscribe_for_client: true };
+  const configWith = (token) => configOf([room], { token });
+  const [peer] = (await startCluster({ peers: 1, config: configWith({ hmac_secret: SECRET }) })).peers;
+  let secret = SECRET;
+  const tokenOf = (claims) => jwt(secret, { sub: 'anna', aud: ['app'], ...claims });
+  const sdk = sdkClient([peer], { getToken: async () => tokenOf() });
+  const record = new Record(sdk, 'room:1', { getToken: async () => tokenOf({ channel: 'room:1' }) });
+  sdk.connect();
+  await until('the SDK has subscribed', 10_000, () => record.starts.length === 1);
+  const readers = await Promise.all(TRANSPORTS.map((transport) => readerOf(peer, transport, 'room:1', tokenOf())));
+  const [renewed, subscriber] = await Promise.all([0, 1].map(() => connected(peer, { token: tokenOf() })));
+  for (const raw of [renewed, subscriber]) await raw.ask({ subscribe: { channel: 'room:2', token: tokenOf({ channel: 'room:2' }) } });
+
+  await reload(peer, configWith({ hmac_secret: NEW, hmac_secret_previous: SECRET }), / reloaded /);
+  secret = NEW;
+  const foreign = await until('the new secret counts', 10_000, () => connected(peer, { token: tokenOf({ aud: 'other' }) }).catch(() => false));
+  for (const raw of [renewed, subscriber]) assert.ok((await raw.ask({ refresh: { token: tokenOf() } })).refresh);
+  assert.ok((await renewed.ask({ sub_refresh: { channel: 'room:2', token: tokenOf({ channel: 'room:2' }) } })).sub_refresh);
+  assert.deepEqual(readers.filter((reader) => reader.endCode !== undefined), []);
+
+  await reload(peer, configWith({ hmac_secret: NEW }), / reloaded /);
+  for (const reader of readers) assert.equal(await until(`${reader.transport.route} ends`, 10_000, () => reader.endCode), 3005);
+  assert.equal((await subscriber.end()).code, 3005);
+  await assert.rejects(connected(peer, { token: jwt(SECRET, { sub: 'anna' }) }), /"code":109/);
+  await call(peer, 'publish', { channel: 'room:1', data: 1 }, { headers });
+  await until('the SDK has the message', 20_000, () => record.got.length === 1);
+  assert.deepEqual(record.starts.map(({ recovered }) => recovered), [false, true]);
+  assert.ok((await foreign.ask({ subscribe: { channel: 'room:1' } })).subscribe);
+
+  await reload(peer, configWith({ hmac_secret: NEW, audience: 'app' }), / reloaded /);
+  assert.equal((await foreign.end()).code, 3005);
+  await call(peer, 'publish', { channel: 'room:2', data: 1 }, { headers });
+  await until('renewed tokens go on', 10_000, () => renewed.pubs('room:2').length === 1);
+  disconnectAll();
 });
 
 story('the cluster key is rotated under load, and nothing is lost', async () => {

@@ -247,7 +247,7 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
         !quota_admits_pattern(q->session, q->user, ns, q->channel, q->resumes))
         return DUN_E_OVERLOADED;
     if (!has_feature(ns, q->right)) return DUN_E_CONFIG;
-    *out = (struct access_grant){.ns = ns};
+    *out = (struct access_grant){.ns = ns, .signer = q->terms != NULL ? q->terms->signer : 0};
     if (subscribe) out->sub = subscription_options(h, q, ns);
     return DUN_OK;
 }

@@ -51,6 +51,7 @@ struct access_request {
 struct access_grant {
     const struct hub_namespace *ns;
     struct sub_options sub; /* of a subscribe; borrows from the request's terms */
+    uint8_t signer;         /* of these terms; see signers.h */
 };
 
 static inline bool access_name_ok(struct dun_slice channel)

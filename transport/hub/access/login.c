@@ -184,6 +184,7 @@ enum login_result login_decide(struct session *s, const struct login_request *q,
     enum login_result r = authenticate(s, q, &out->claims);
     if (r != LOGIN_GRANTED) return r;
     mistakes_check_claims(s->hub, &out->claims);
+    s->signer = out->claims.signer;
     s->issued_s = access_issued_s(s->hub, &out->claims);
     if (access_connection(s->hub, ACCESS_LOGIN, &out->claims, &out->expires_s) != DUN_OK)
         return LOGIN_TERMS_ENDED;

@@ -2,6 +2,7 @@
 #include "transport/hub/access/token.h"
 
 #include "transport/hub/access/access.h"
+#include "transport/hub/access/signers.h"
 #include "transport/hub/conn/warn.h"
 #include "transport/hub/options.h"
 
@@ -52,6 +53,20 @@ static void count_refusal(struct session *s, dun_err e, const struct jwt_refusal
 }
 _Static_assert(DUN_TOKEN_MAX == 16 << 10, "as the text above says");
 
+/* An SDK gives up after an invalid token, but asks its application for another after an expired one. */
+static bool was_good_until_reload(struct session *s, struct dun_slice token,
+                                  struct jwt_policy policy)
+{
+    struct jwt_claims claims;
+    struct jwt_refusal refusal;
+    struct dun_buf scratch = {0};
+    if (!signers_former_policy(s->hub, &policy)) return false;
+    session_charge(s, WORK_TOKEN);
+    dun_err e = jwt_verify(token, &policy, &scratch, &claims, &refusal);
+    dun_buf_deinit(&scratch);
+    return e == DUN_OK || e == DUN_E_EXPIRED;
+}
+
 static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
                       struct jwt_claims *out, struct jwt_refusal *refusal)
 {
@@ -71,7 +86,12 @@ static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind k
     if (refusal->claim != NULL && ops->refused != NULL) ops->refused(ops->ctx, refusal);
     if (e == DUN_OK && access_has_ended(s->hub, out)) /* the caller refuses it, with error 110 */
         hub_token_refused(o, "expire_at", JWT_PASSED);
+    if (e == DUN_OK) out->signer = signers_add(s->hub, out);
     if (e == DUN_OK || e == DUN_E_EXPIRED) return e;
+    if (was_good_until_reload(s, token, policy)) {
+        counter_add(&s->hub->counters, COUNTER_BAD_TOKENS, 1);
+        return DUN_E_EXPIRED;
+    }
     if (refusal->needs_key && ops->key_may_come != NULL &&
         ops->key_may_come(ops->ctx, token, ops->set_version)) {
         for (int cost = 1; cost < WAITING_COST && !too_many(s); cost++)

@@ -8,7 +8,8 @@
 #include "transport/hub/conn/session_io.h"
 
 /* *out borrows from hub->body. Errors: DUN_E_UNREADY its key may be known soon, or the client has
- * sent too many tokens, so it is to try again; DUN_E_EXPIRED; any other: it is refused, and
+ * sent too many tokens, so it is to try again; DUN_E_EXPIRED, also if a recent reload has withdrawn it;
+ * any other: it is refused, and
  * counted. */
 dun_err token_verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
                      struct jwt_claims *out) DUN_MUST_USE;

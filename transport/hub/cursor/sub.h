@@ -79,6 +79,7 @@ struct sub_terms sub_terms(const struct sub *sub);
 uint64_t sub_expires_s(const struct sub *sub); /* wall clock; 0 = never */
 uint64_t sub_tag(const struct sub *sub);       /* the protocol's own bits */
 void sub_add_tag(struct sub *sub, uint64_t bits);
+void sub_remove_tag(struct sub *sub, uint64_t bits);
 /* When its first grant was issued; see access_issued_s(). */
 uint64_t sub_issued_s(const struct sub *sub);
 void sub_set_issued_s(struct sub *sub, uint64_t issued_s);

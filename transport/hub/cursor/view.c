@@ -50,6 +50,11 @@ uint64_t sub_tag(const struct sub *sub)
     return sub->tag;
 }
 
+void sub_remove_tag(struct sub *sub, uint64_t bits)
+{
+    sub->tag &= ~bits;
+}
+
 void sub_add_tag(struct sub *sub, uint64_t bits)
 {
     sub->tag |= bits;

@@ -307,6 +307,9 @@ struct hub {
     struct hub_broadcasts broadcasts;
     struct hub_lookups lookups;
 
+    /* ---- access/ ---- */
+    struct signers *signers; /* see signers.h; NULL until the first token or reload */
+
     /* ---- cursor/ ---- */
     struct hub_channels channels;
     struct hub_order order;

@@ -104,6 +104,7 @@ struct session {
     uint8_t inputs; /* reads so far that completed a request or a frame, at most 255 */
     uint8_t phase;
     uint8_t refused_tokens;
+    uint8_t signer;         /* of its latest connection token; see access/signers.h */
     uint8_t reloads;        /* hub_sessions.reloads at its beginning, or at its last review */
     uint8_t stuck;          /* heartbeats in a row at which the same write blocked it */
     uint8_t transit_s;      /* see session_allow_transit() */

@@ -54,7 +54,10 @@ static void unsubscribe(struct session *s, struct sub *sub)
 static void review(struct session *s)
 {
     const struct centrifuge_conn *conn = centrifuge_conn(s);
-    access_review(s, dun_blob_text(conn->who.user), dun_blob_text(conn->extra->acl));
+    if (signers_is_withdrawn(s->hub, s->signer) || centrifuge_subs_have_withdrawn_token(s))
+        centrifuge_conn_close(s, CMD_CLOSE_EXPIRED);
+    else
+        access_review(s, dun_blob_text(conn->who.user), dun_blob_text(conn->extra->acl));
 }
 
 static bool refresh(struct session *s, struct dun_slice terms)

@@ -58,6 +58,7 @@ static const uint64_t CENTRIFUGE_ERROR_UNRECOVERED = 1ull << 33;
 static const uint64_t CENTRIFUGE_BY_SERVER = 1ull << 34; /* also those by the API */
 static const uint64_t CENTRIFUGE_BY_API = 1ull << 35;
 static const uint64_t CENTRIFUGE_BY_TOKEN = 1ull << 36; /* which the client can renew */
+enum { CENTRIFUGE_SIGNER_SHIFT = 56 };                  /* the top byte has access_grant.signer */
 
 static inline struct centrifuge_conn *centrifuge_conn(const struct session *s)
 {

@@ -153,6 +153,7 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_fail(s, c->id, CMD_ERR_EXPIRED);
         return;
     }
+    s->signer = claims.signer;
     dun_blob_set(&conn->who.info, claims.info);
     dun_blob_set(&centrifuge_extra(conn)->meta, claims.meta);
     dun_blob_set(&centrifuge_extra(conn)->acl, claims.acl);
@@ -194,6 +195,7 @@ void centrifuge_login_sub_refresh(struct session *s, const struct cmd *c)
     if (!centrifuge_subs_fit(s, c->id, 0, grant.sub.chan_info.len, sub)) return;
     uint64_t before_s = sub_expires_s(sub);
     sub_renew(sub, &grant.sub);
+    centrifuge_subs_set_signer(sub, &grant);
     centrifuge_conn_arm(s);
     reply_refreshed(s, c, sub_expires_s(sub), before_s);
 }

@@ -6,10 +6,25 @@
 #include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"
 
+void centrifuge_subs_set_signer(struct sub *sub, const struct access_grant *granted)
+{
+    sub_remove_tag(sub, UINT64_MAX << CENTRIFUGE_SIGNER_SHIFT);
+    sub_add_tag(sub, (uint64_t)granted->signer << CENTRIFUGE_SIGNER_SHIFT);
+}
+
+bool centrifuge_subs_have_withdrawn_token(const struct session *s)
+{
+    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+        if (signers_is_withdrawn(s->hub, (uint8_t)(sub_tag(sub) >> CENTRIFUGE_SIGNER_SHIFT)))
+            return true;
+    return false;
+}
+
 struct sub *centrifuge_subs_create(struct session *s, struct dun_slice channel,
                                    const struct access_grant *granted)
 {
     struct sub *sub = sub_create(s, channel, granted->ns, &granted->sub);
+    if (sub != NULL) centrifuge_subs_set_signer(sub, granted);
     if (granted->sub.expires_s != 0 && centrifuge_conn(s)->connected) centrifuge_conn_arm(s);
     return sub;
 }

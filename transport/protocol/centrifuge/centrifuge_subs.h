@@ -8,6 +8,10 @@
 #include "transport/codec/jwt.h"
 #include "transport/protocol/centrifuge/centrifuge_conn.h"
 
+/* Notes on @sub that @granted is its latest grant. */
+void centrifuge_subs_set_signer(struct sub *sub, const struct access_grant *granted);
+/* Returns true if a reload has withdrawn the subscription token of any subscription of @s. */
+bool centrifuge_subs_have_withdrawn_token(const struct session *s);
 /* Creates any subscription that access_decide() has granted. The caller starts it.
  * Returns NULL as sub_create() does. */
 struct sub *centrifuge_subs_create(struct session *s, struct dun_slice channel,

@@ -452,7 +452,10 @@ static void unsubscribe(struct session *s, struct sub *sub)
 static void review(struct session *s)
 {
     const struct events *e = s->state;
-    access_review(s, dun_blob_text(e->who.user), none);
+    if (signers_is_withdrawn(s->hub, s->signer))
+        end(s, CMD_CLOSE_EXPIRED);
+    else
+        access_review(s, dun_blob_text(e->who.user), none);
 }
 
 static void deinit(struct session *s)

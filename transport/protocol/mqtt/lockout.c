@@ -15,6 +15,8 @@ static const char *why_locked_out(const struct mqtt_conn *c)
     if (c->has_entry && !mqtt_users_has(users, user)) return "the user is removed";
     if (c->password_mark != 0 && c->password_mark != mqtt_users_password_mark(users, user))
         return "the user has a new password";
+    if (signers_is_withdrawn(h, c->session->signer))
+        return "the token's key, issuer or audience is withdrawn";
     /* The cluster publishes a will without this peer, and only the end of its connection can withdraw it. */
     if (c->will_channel != NULL &&
         mqtt_permit_publish(c, dun_blob_text(c->will_channel)) != ACCESS_ALLOWED)
