@@ -339,9 +339,10 @@ static void send_item(struct edge_read *r, enum edge_lane lane)
     struct edge_frame f = edge_frame_of(EDGE_F_ITEM, r->msgs[r->sent]);
     f.request = r->reply.request;
     if (r->end.seq != VALUE_LIST_SEQ) f.epoch = r->end.epoch;
-    if (r->range.round != LOG_NO_ROUND)
+    /* The value of a single channel keeps its link, by which `history` knows whether it follows a hole. */
+    if (r->range.round != LOG_NO_ROUND && r->msgs[r->sent]->is_alias)
         f.after = f.seq - 1;
-    else if (r->from_source)
+    else if (r->range.round == LOG_NO_ROUND && r->from_source)
         f.after = r->sent == 0 ? r->range.after : r->msgs[r->sent - 1]->seq;
     r->sent++;
     edge_stream_write_in(&r->reply.job.session->stream, lane, &f);

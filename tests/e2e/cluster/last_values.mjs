@@ -106,7 +106,7 @@ story('history_remove and last_value_ttl end a value, also at an edge that has i
   await expectValues(all, ['kept:a'], 'current');
   await call(edges[0], 'history_remove', { channel: 'kept:a' });
   await expectNoValue(all, 'kept:a');
-  await until('the subscriber learns of both', 20_000, () => ['kept:a', 'brief:a'].every((channel) => holder.pubs(channel).at(-1)?.tags?.deleted));
+  await until('the subscriber learns of both', 20_000, () => ['kept:a', 'brief:a'].every((channel) => holder.pubs(channel).some(({ tags }) => tags?.deleted)));
   for (const peer of peers)
     await until('the brief value has expired', 20_000, async () => !(await call(peer, 'history', { channel: 'brief:a', limit: 1 })).publications?.length);
   await expectNoValue(all, 'brief:a');

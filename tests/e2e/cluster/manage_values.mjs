@@ -255,13 +255,17 @@ story('no transport shows a deleted value, or its unannounced deletion', async (
   const channel = 'quiet:transports';
   for (const peer of [n2, e1])
     for (const transport of TRANSPORTS) {
-      await ask(n1, 'publish', { channel, data: 'former' });
+      const position = await ask(n1, 'publish', { channel, data: 'former' });
       await ask(n1, 'values_remove', { channel });
       const connection = new Connection(peer, transport);
       if (transport.kind === 'stream') await connection.listen(channel);
       else if (transport.kind === 'one-way') await connection.connect({ subs: { [channel]: {} } });
       else await connection.connect({}, [{ subscribe: { channel } }]);
       await until('it is subscribed', SOON, () => connection.text.length > 0);
+      if (transport.route === 'poll') {
+        await until('the first poll ends', SOON, () => connection.text.includes('"id"'));
+        await connection.listen(channel, undefined, position);
+      }
       await ask(n1, 'publish', { channel, data: 'later' });
       await until(`${JSON.stringify(transport)} has the next value`, SOON, () => connection.text.includes('later'));
       assert.doesNotMatch(connection.text, /former|deleted/);

@@ -137,9 +137,9 @@ conforms('a web page learns that a retained message has expired, and a device ge
   await publisher.publish(t, 'brief', { retain, properties: { messageExpiryInterval: 2 } });
   assert.equal((await device.take('publish')).text, 'brief');
   await until('the page is told', 20_000, () => stream.events.some(({ type }) => type === 'deleted')).finally(() => stream.close());
-  assert.deepEqual(await textsUntilNow(device, publisher, t), []);
   const { publications, gap } = await call(n2, 'history', { channel: channelOf(t), limit: -1, since: { offset: 1 } });
   assert.deepEqual([publications.map(({ data, tags }) => [data, tags]), gap], [[[null, { deleted: 'true' }]], undefined]);
+  assert.deepEqual(await textsUntilNow(device, publisher, t), []);
 });
 
 // The store keeps this value for 16 s.

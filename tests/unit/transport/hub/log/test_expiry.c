@@ -7,14 +7,14 @@ enum {
     VALUE_BYTES = 2000 /* together more than a client may have unread */
 };
 
-#define TREE(NAME) .name = NAME, .history_size = 1000, .history_ttl_ms = 300000
+#define HISTORY .history_size = 1000, .history_ttl_ms = 300000
 static const struct hub_namespace namespaces[] = {
-    {.store = {TREE("")}},
-    {.store = {TREE("@t"), .announce_deletions = true},
+    {.store = {.name = "", HISTORY}},
+    {.store = {.name = "@t", HISTORY, .announce_deletions = true},
      .force_recovery = true,
      .allow_wildcards = true},
-    {.store = {TREE("@quiet")}, .force_recovery = true, .allow_wildcards = true},
-    {.store = {TREE("@slow"), .announce_deletions = true},
+    {.store = {.name = "@quiet", HISTORY}, .force_recovery = true, .allow_wildcards = true},
+    {.store = {.name = "@slow", HISTORY, .announce_deletions = true},
      .force_recovery = true,
      .allow_wildcards = true,
      .conflation_ms = HUB_CONFLATION_SLOW}};
