@@ -486,11 +486,13 @@
     The memory above which the namespace [loses messages early](limits.md#when-memory-is-full), without a warning. It
     reserves nothing. Write at least 16 times `store.max_message_size`, and at most the voters' `store.max_memory`, or
     `kafka.history_memory` for a Kafka namespace. A Kafka namespace that keeps each key's newest record cannot have it.
-- option: force_recovery, allow_recovery
+- option: force_recovery
+  default: '`true` if the namespace has a history'
   meaning: >-
-    With `force_recovery`, every subscriber can recover missed messages. With `allow_recovery`, only subscribers that
-    set the SDK option `recoverable` can. A subscriber that may read history can use that SDK option even if both
-    settings are off.
+    Every subscriber can recover the messages that it missed. With `false`, a subscriber can only if it sets the SDK
+    option `recoverable`, and may read history or has `allow_recovery`.
+- option: allow_recovery
+  meaning: With `force_recovery` off, subscribers that set the SDK option `recoverable` can still recover.
 - option: force_recovery_mode
   meaning: >-
     What a recovering client receives: with `stream` all missed messages, and with `cache` only the newest one.
@@ -610,7 +612,7 @@
     librdkafka: {security.protocol: sasl_ssl, sasl.mechanisms: SCRAM-SHA-512,
                  sasl.username: dunlin, sasl.password_file: /run/secrets/kafka}
   namespaces:
-    - {name: orders, kafka_topic: orders, history_size: 100, history_ttl: 5m, force_recovery: true}
+    - {name: orders, kafka_topic: orders, history_size: 100, history_ttl: 5m}
   ```
 - key: kafka.brokers
   meaning: The bootstrap brokers, each as `host:port`.
@@ -648,10 +650,9 @@
   Anchor each regular expression for topics with `^`. An unanchored pattern such as "re:px" would also read the topic
   "internal.px.dlq", so the peer warns about it.
 
-  The channels from `kafka.topics` belong to a namespace named `/`. By default, **every authenticated user may subscribe
-  to them**, and can recover up to 100 messages per channel from the last 5 minutes. To change that, add an entry to
-  `namespaces`, such as `{name: /, allow_subscribe_for_client: false}`. If the entry has `subscribe_patterns`,
-  `allow_subscribe_for_client` is `false` by default.
+  The channels from `kafka.topics` belong to a namespace named `/`. It keeps up to 100 messages per channel from the last
+  5 minutes. Like any namespace, it is closed until a token or its entry in `namespaces` grants access. With
+  `{name: /, allow_subscribe_for_client: true}`, every authenticated user may read every key.
 - option: kafka_topic
   meaning: The topic whose records go to this namespace's channels, as a name or as `re:REGEX`.
 - option: kafka_channel
