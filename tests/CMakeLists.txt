@@ -110,7 +110,7 @@ endif()
 
 # These files are compiled a second time, with the mutations of their rules.h.
 if(TARGET unit_transport_protocol_mqtt_test_rules)
-  foreach(file acl_table conn deliver login order permit position publish subs subscribe window)
+  foreach(file acl_table conn deliver login order permit position publish subs subscribe window worker)
     target_sources(unit_transport_protocol_mqtt_test_rules PRIVATE ${CMAKE_SOURCE_DIR}/transport/protocol/mqtt/${file}.c)
   endforeach()
   target_compile_definitions(unit_transport_protocol_mqtt_test_rules PRIVATE DUN_SIM_MUTATIONS)

@@ -35,6 +35,7 @@ enum mqtt_mutation {
     MUTATION_CERTIFICATE_OPTIONAL,
     MUTATION_CUT_HAS_NO_GRACE,
     MUTATION_STALL_HIDES_END,
+    MUTATION_WAIT_HIDES_END,
     MQTT_MUTATION_END
 };
 
@@ -210,6 +211,12 @@ static inline bool rules_cut_gets_grace(bool takes_no_clients)
 static inline uint64_t rules_stall_dates_end(uint64_t stall_ms)
 {
     return DUN_MUTATE(MUTATION_STALL_HIDES_END) ? 0 : stall_ms;
+}
+
+/* A device may also come back while the end of its connection waits for a commit. */
+static inline uint64_t rules_wait_dates_end(uint64_t waited_ms)
+{
+    return DUN_MUTATE(MUTATION_WAIT_HIDES_END) ? 0 : waited_ms;
 }
 
 #endif

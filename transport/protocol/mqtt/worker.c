@@ -1,6 +1,8 @@
 /* transport/protocol/mqtt/worker.c: see the header. */
 #include "transport/protocol/mqtt/worker.h"
 
+#include "transport/protocol/mqtt/rules.h"
+
 /* A DETACH may publish a will, so this also bounds the work of one operation. */
 enum { BATCH_COMMANDS_MAX = 128, BATCH_BYTES = 64 << 10 };
 
@@ -47,6 +49,7 @@ static void add_aged(struct dun_buf *batch, struct dun_slice commands, uint64_t 
 {
     struct mp_reader in = mp_reader(commands);
     const uint8_t *copied = commands.data, *entry = commands.data;
+    waited_ms = rules_wait_dates_end(waited_ms);
     for (struct session_entry e; waited_ms != 0 && session_entry_read(&in, &e); entry = in.p) {
         if (e.type != SESSION_LEAVE || (e.ago_ms == 0 && waited_ms < LONG_WAIT_MS)) continue;
         e.ago_ms = (e.ago_ms != 0 ? e.ago_ms : MQTT_LEAVE_LATE_MS) + waited_ms;

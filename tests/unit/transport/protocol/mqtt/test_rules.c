@@ -715,7 +715,6 @@ static void a_required_certificate_is_missed(void **state)
 /* Its retained will for the topic "a" is "0". */
 static void connect_with_will(void)
 {
-    f->options.mqtt.will_grace_s = 60;
     (void)connect_lamp("10 ('MQTT' 04 2e 0000 'old' 'a' '0')", "20 (00 00)");
     fx_time(f, 2000);
 }
@@ -730,6 +729,7 @@ static void a_cut_during_a_drain_has_a_grace(void **state)
 {
     (void)state;
     struct fx_client *watcher = subscribed_lamp();
+    f->options.mqtt.will_grace_s = 60;
     connect_with_will();
     cut_last_client();
     expect(watcher, "32 ('a' 0000 30)");
@@ -739,6 +739,20 @@ static void a_cut_during_a_drain_has_a_grace(void **state)
     assert_int_equal(watcher->got.len, 0);
 }
 
+static void pass_without_stall(int seconds)
+{
+    for (int i = 0; i < seconds; i++)
+        fx_time(f, 1000);
+}
+
+static void expect_value_1(struct fx_client *c)
+{
+    say(c, "82 (0001 'a' 00)");
+    run(true);
+    expect(c, "90 (0001 00)");
+    assert_true(dun_slice_eq(dun_buf_view(&c->got), bytes_of("31 ('a' 31)")));
+}
+
 static void a_cut_during_a_stall_spares_a_newer_value(void **state)
 {
     (void)state;
@@ -746,11 +760,26 @@ static void a_cut_during_a_stall_spares_a_newer_value(void **state)
     connect_with_will();
     retain(back, "33 ('a' 0001 31)");
     turn(8000, true);
+    pass_without_stall(4); /* The news of the cut may come late too. */
     cut_last_client();
-    say(back, "82 (0001 'a' 00)");
+    expect_value_1(back);
+}
+
+static void an_end_that_is_committed_late_spares_a_newer_value(void **state)
+{
+    (void)state;
+    struct fx_client *back = connect_lamp(CONNECT, "20 (00 00)");
+    connect_with_will();
+    pass_without_stall(4);
+    say(clients[client_count - 1], "c0 00");
+    fx_client_destroy(clients[--client_count]);
+    turn(0, false);
+    fx_drop_requests(f);
+    hub_fail_pending(&f->hub, DUN_E_TIMEOUT);
+    retain(back, "33 ('a' 0001 31)");
+    fx_time(f, 600);
     run(true);
-    expect(back, "90 (0001 00)");
-    assert_true(dun_slice_eq(dun_buf_view(&back->got), bytes_of("31 ('a' 31)")));
+    expect_value_1(back);
 }
 
 static int set_up(void **state)
@@ -820,6 +849,8 @@ static const struct CMUnitTest stories[] = {
     cmocka_unit_test_setup_teardown(a_required_certificate_is_missed, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_cut_during_a_drain_has_a_grace, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_cut_during_a_stall_spares_a_newer_value, set_up, tear_down),
+    cmocka_unit_test_setup_teardown(an_end_that_is_committed_late_spares_a_newer_value, set_up,
+                                    tear_down),
     cmocka_unit_test_setup_teardown(a_distant_client_gets_a_large_window, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_stall_is_forgotten_after_a_small_batch, set_up, tear_down),
     cmocka_unit_test_setup_teardown(a_round_skips_nothing_while_the_log_is_unknown, set_up,
