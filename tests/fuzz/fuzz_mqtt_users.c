@@ -24,6 +24,7 @@ static void check_hash(struct dun_slice line)
     (void)dun_slice_take(&line, ':');
     if (password_hash_parse(line, &hash) != NULL) return;
     DUN_ASSERT(hash.iterations <= PASSWORD_ITERATIONS_MAX);
+    DUN_ASSERT(hash.memory_kib <= PASSWORD_ARGON2_KIB_MAX && hash.digest_len <= sizeof hash.digest);
     DUN_ASSERT(hash.salt_len >= 1 && hash.salt_len <= PASSWORD_SALT_MAX);
 }
 

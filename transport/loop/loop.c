@@ -171,6 +171,11 @@ static dun_err listen_admin(struct loop *l, int *fd, char *why, size_t why_size)
     return DUN_OK;
 }
 
+static void wake_for_hashes(void *mail, uint32_t worker)
+{
+    mail_force_worker(mail, worker, (struct inbox_item){.type = WORKER_HASHED});
+}
+
 dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, size_t why_size)
 {
     DUN_ASSERT(c->workers >= 1 && c->workers <= LOOP_WORKERS_MAX);
@@ -212,6 +217,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
         goto fail_admin;
     }
     addrs_init(l, conn_max);
+    l->hasher = hasher_create(c->workers, wake_for_hashes, &l->mail);
     core_edge_init(&l->edge, c->log);
     if (admin_fd >= 0) l->admin = admin_loop_create(l, admin_fd);
     l->core = core_create(l);
@@ -340,8 +346,10 @@ void loop_stop(struct loop *l)
 void loop_destroy(struct loop *l)
 {
     DUN_ASSERT(!l->started);
+    hasher_stop(l->hasher);
     for (uint32_t i = 0; i < l->config.workers; i++)
         worker_destroy(l->workers[i]);
+    hasher_destroy(l->hasher);
     if (l->admin != NULL) admin_loop_destroy(l->admin);
     core_destroy(l->core);
     core_edge_deinit(&l->edge);

@@ -8,6 +8,7 @@
 #include "transport/loop/drainer.h"
 #include "transport/loop/feed_health.h"
 #include "transport/loop/feed_relay.h"
+#include "transport/loop/hasher.h"
 #include "transport/loop/loop.h"
 #include "transport/loop/mail.h"
 #include "transport/loop/members.h"
@@ -72,6 +73,7 @@ struct loop {
     struct reports reports; /* of the other peers */
     struct sampler sampler;
     struct drainer drainer;
+    struct hasher *hasher;
     struct addr_quota addrs, users;
     uint32_t addr_conns_auto;    /* connections of one address, unless configured */
     struct quota_ledger *ledger; /* see hub/log/quota.h */

@@ -86,6 +86,7 @@ void mail_drop_for_worker(struct inbox_item *item)
     case WORKER_FEEDS_CHANGED:
     case WORKER_SERVICE:
     case WORKER_FAIL_PENDING:
+    case WORKER_HASHED:
     case WORKER_MOVE:
     case WORKER_DRAIN:
     case WORKER_STOP: return;

@@ -89,6 +89,7 @@ enum worker_item {
     WORKER_TURN,         /* this peer has begun or stopped using its edge cache (loop.edge_turn) */
     WORKER_READS_FEEDS,  /* this peer now reads the feeds itself, not through a voter */
     WORKER_HANDOVER,     /* ptr: struct loop_handover */
+    WORKER_HASHED,       /* see hasher_take_done() */
     WORKER_MOVE,         /* the peer's drain has a new order; see drainer.h */
     WORKER_DRAIN,
     WORKER_STOP

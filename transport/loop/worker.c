@@ -439,6 +439,12 @@ static void on_edge_turn(struct worker *w)
     (void)e; /* the peer is ending */
 }
 
+static void on_hashed(struct worker *w)
+{
+    for (struct session *s; (s = hasher_take_done(w->l->hasher, w->index)) != NULL;)
+        session_wake(s);
+}
+
 static void handle(struct worker *w, struct inbox_item *item)
 {
     const struct loop_batch *b = item->ptr;
@@ -457,6 +463,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_TURN: on_edge_turn(w); return;
     case WORKER_READS_FEEDS: hub_read_feeds(&w->hub); return;
     case WORKER_HANDOVER: on_handover(w, item->ptr); return;
+    case WORKER_HASHED: on_hashed(w); return;
     case WORKER_MOVE: on_move(&w->move); return;
     case WORKER_DRAIN: begin_drain(w); return;
     case WORKER_STOP: end(w); return;

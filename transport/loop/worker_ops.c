@@ -195,6 +195,20 @@ static bool ops_is_proxy(void *ctx, const struct dun_ip *ip)
     return addr_quota_is_proxy(&((struct worker_ops *)ctx)->l->addrs, ip);
 }
 
+static dun_err ops_check_password(void *ctx, struct session *s, const struct password_hash *hash,
+                                  struct dun_slice password, struct hasher_job **job)
+{
+    const struct worker_ops *o = ctx;
+    const struct hasher_request q = {
+        .hash = hash, .password = password, .ip = s->ip, .worker = o->index, .owner = s};
+    return hasher_check(o->l->hasher, &q, job);
+}
+
+static void ops_cancel_check(void *ctx, struct hasher_job *job)
+{
+    hasher_cancel(((struct worker_ops *)ctx)->l->hasher, job);
+}
+
 static void ops_page_refused(void *ctx, enum hub_page_refusal cause, struct dun_slice origin,
                              struct dun_slice host)
 {
@@ -229,6 +243,8 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .user_give = ops_user_give,
                             .is_proxy = ops_is_proxy,
                             .page_refused = ops_page_refused,
+                            .check_password = ops_check_password,
+                            .cancel_check = ops_cancel_check,
                             .cast = ops_cast};
 }
 

@@ -1,10 +1,12 @@
 // MQTT's logins by password, token and backend, and the rights that follow from them.
 import assert from 'node:assert/strict';
+import { pbkdf2Sync, randomBytes } from 'node:crypto';
 import { startBackend } from '../lib/backend.mjs';
-import { channelOf, startMqtt } from '../lib/mqtt.mjs';
+import { channelOf, mqttClient, mqttSocket, startMqtt } from '../lib/mqtt.mjs';
 import { conforms, field, rawPacket, sized, textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { story } from '../lib/peers.mjs';
 import { inSeconds, jwt } from '../lib/raw.mjs';
+import { reload } from '../lib/reload.mjs';
 
 const SECRET = 'a secret of at least thirty-two bytes';
 // A configured user's lists have topic filters. Those of a token or a backend have full channel names.
@@ -194,6 +196,45 @@ conforms('a failing backend closes without CONNACK, so that clients try again', 
   const client = await open(b1);
   client.send(client.connectPacket({ username: 'broken', password: 'password-of-nobody' }));
   assert.deepEqual(await client.closed(), []);
+});
+
+function hashOf(password, iterations) {
+  const salt = randomBytes(64);
+  return `$7$${iterations}$${salt.toString('base64')}$${pbkdf2Sync(password, salt, iterations, 64, 'sha512').toString('base64')}`;
+}
+
+story('a storm of slow hashes holds up no client and no other user, and survives hang-ups and a reload', async () => {
+  const STORM = 400;
+  const listed = { slow: { password_hash: hashOf('old', 50_000) }, other: { password_hash: hashOf('other', 20_000), acl: only('#') } };
+  const cluster = await startMqtt({ peers: 1, config: { workers: 1, mqtt: { users: listed } } });
+  const [peer] = cluster.peers;
+  const begin = async (username, password, ...packets) => {
+    const client = await mqttSocket(peer);
+    client.send(client.connectPacket({ username, password }), ...packets);
+    return client;
+  };
+  const storm = await Promise.all(Array.from({ length: STORM }, (_, i) => begin('slow', `wrong-${i}`)));
+  const [early, late] = [await begin('slow', 'old'), await begin('slow', 'new')];
+  const other = await mqttClient(peer, { over: 'ws', username: 'other', password: 'other' });
+  await other.subscribe('news');
+  await other.publish('news', 'goes on');
+  assert.equal((await other.take('publish')).text, 'goes on');
+  assert.ok(storm.filter((client) => client.isClosed).length < STORM / 2, 'the other user has waited for the storm');
+
+  listed.slow.password_hash = hashOf('new', 50_000);
+  listed.hasty = { password_hash: hashOf('hasty', 20_000), acl: only('#') };
+  await reload(peer, cluster.config, /reloaded/);
+  for (const client of storm) client.drop();
+  assert.equal((await early.take('connack', { ms: 60_000 })).reasonCode, 0x86);
+  assert.equal((await late.take('connack', { ms: 60_000 })).reasonCode, 0);
+  const refusals = Number((await peer.metrics()).match(/^dunlin_mqtt_refused_total (\d+)$/m)[1]);
+  assert.ok(refusals < STORM, 'the passwords of those who have hung up were checked');
+
+  (await begin('hasty', 'hasty', { cmd: 'publish', topic: 'news', payload: 'sent and gone' })).socket.end();
+  assert.equal((await other.take('publish')).text, 'sent and gone');
+  // The peer stops while these wait.
+  await Promise.all(Array.from({ length: STORM }, () => begin('slow', 'wrong')));
+  assert.equal(await peer.terminate(), 0);
 });
 
 story('no password is in a log', () => {

@@ -10,7 +10,9 @@
 #include "transport/status/status.h"
 
 struct budget;
+struct hasher_job;
 struct hub_change;
+struct password_hash;
 struct session;
 
 enum backend_kind {
@@ -107,6 +109,11 @@ struct hub_ops {
     /* Returns true if the socket of @s has unread input, or its end. The worker then reads once more, even
      * if the protocol wants no input, and resumes @s. NULL only if has_hung_up is. */
     bool (*read_ahead)(struct session *s);
+    /* Checks a password on another thread, and wakes @s when that is done. The results and *@job are as for
+     * hasher_check() in loop/hasher.h. NULL: the hub's own thread checks every hash. */
+    dun_err (*check_password)(void *ctx, struct session *s, const struct password_hash *hash,
+                              struct dun_slice password, struct hasher_job **job);
+    void (*cancel_check)(void *ctx, struct hasher_job *job);
     /* Appends the name in the verified certificate of an MQTT client, or nothing if it has no name.
      * Returns false if there is no such certificate, or if it was taken before. May be NULL. */
     bool (*take_certificate)(struct session *s, struct dun_buf *name);

@@ -20,7 +20,7 @@ enum {
 };
 
 enum mqtt_state {
-    MQTT_NEW,       /* its CONNECT has not come, or waits for the backend */
+    MQTT_NEW,       /* its CONNECT has not come, or waits for a hash or the backend */
     MQTT_LOGGED_IN, /* its ATTACH waits for room, or for the worker's channel of notices */
     MQTT_ATTACHING,
     MQTT_CONNECTED,
@@ -34,6 +34,7 @@ enum mqtt_state {
 struct mqtt_work {
     struct mqtt_conn *conn;
     const struct verdict *verdict; /* the backend's, while its CONNECT runs again */
+    struct hasher_job *hashing;    /* the check of its password, for which its CONNECT waits */
     /* connect.c */
     struct dun_buf takeover; /* its ATTACH, until an attempt has succeeded */
     uint64_t obstacle;       /* the result of the last attempt that did nothing */

@@ -149,7 +149,7 @@ enum claim {
 static enum claim claim_of_packet(const struct mqtt_conn *c, const struct mqtt_packet *p)
 {
     if (p->type == MQTT_DISCONNECT) return CLAIM_SESSION;
-    if (p->type == MQTT_PINGREQ) return CLAIM_NOTHING;
+    if (p->type == MQTT_PINGREQ || p->type == MQTT_CONNECT) return CLAIM_NOTHING;
     if (p->type != MQTT_PUBLISH) return CLAIM_FREE_SESSION;
     /* Only its own session can tell whether the client has repeated this one elsewhere. */
     return p->publish.message.qos == 2 && c->expiry_s != 0 ? CLAIM_FREE_SESSION : CLAIM_PUBLISH;
@@ -275,8 +275,18 @@ static void accept_client(struct mqtt_conn *c)
     session_arm(s, session_now_s(s->hub) + 1);
 }
 
+static void abandon(struct mqtt_conn *c)
+{
+    struct mqtt_problem problem = {MQTT_UNAVAILABLE, "the client has hung up before its CONNACK"};
+    mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
+    mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
+    mqtt_conn_close(c, problem);
+}
+
 void mqtt_connect_advance(struct mqtt_conn *c, struct dun_slice unread)
 {
+    if (c->state == MQTT_NEW && mqtt_login_is_hashing(c) && find_claim(c, unread) == CLAIM_NOTHING)
+        abandon(c);
     if (c->state != MQTT_ATTACHING || c->unanswered != 0) return;
     bool is_attached = c->work == NULL || c->work->takeover.len == 0;
     /* The result of an ATTACH and the notices of its session may come in either order. */
@@ -285,11 +295,7 @@ void mqtt_connect_advance(struct mqtt_conn *c, struct dun_slice unread)
     if (claim == CLAIM_UNKNOWN) return;
     bool would_harm = !is_attached && c->work->attempts != 0;
     if (claim < (would_harm ? CLAIM_PUBLISH : CLAIM_FREE_SESSION)) {
-        struct mqtt_problem problem = {MQTT_UNAVAILABLE,
-                                       "the client has hung up before its CONNACK"};
-        mqtt_log(c, "mqtt_closed", dun_slice("", 0), problem);
-        mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
-        mqtt_conn_close(c, problem);
+        abandon(c);
     } else if (is_attached) {
         accept_client(c);
     } else {

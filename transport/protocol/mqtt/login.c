@@ -117,14 +117,48 @@ static void act_on(struct mqtt_conn *c, const struct mqtt_connect *p, enum login
     DUN_UNREACHABLE();
 }
 
+void mqtt_login_cancel(struct mqtt_conn *c)
+{
+    const struct hub_ops *ops = &c->session->hub->ops;
+    if (!mqtt_login_is_hashing(c)) return;
+    ops->cancel_check(ops->ctx, c->work->hashing);
+    c->work->hashing = NULL;
+}
+
+/* Each run of the CONNECT asks with the user's present hash, so no result outlasts a reload that changes it. */
+static enum mqtt_user_verdict check_slow_hash(struct mqtt_conn *c, const struct password_hash *hash,
+                                              struct dun_slice password)
+{
+    struct session *s = c->session;
+    const struct hub_ops *ops = &s->hub->ops;
+    bool begins = !mqtt_login_is_hashing(c);
+    dun_err e = ops->check_password(ops->ctx, s, hash, password, &mqtt_work(c)->hashing);
+    if (e == DUN_OK) return MQTT_USER_GRANTED;
+    if (e == DUN_E_DENIED) return MQTT_USER_WRONG_PASSWORD;
+    if (e != DUN_E_MORE) {
+        put_off(c, "too many logins wait for the check of their password");
+    } else if (begins) {
+        /* The timer bounds the wait, and looks for a client that has hung up. */
+        c->heard_ms = s->hub->now_ms;
+        session_arm(s, session_now_s(s->hub) + 1);
+    }
+    return MQTT_USER_UNDECIDED;
+}
+
 static enum mqtt_user_verdict check_password(struct mqtt_conn *c, const struct mqtt_connect *p,
                                              struct jwt_claims *claims)
 {
-    const struct mqtt_users *users = c->session->hub->options->mqtt.users;
+    const struct hub *h = c->session->hub;
+    const struct mqtt_users *users = h->options->mqtt.users;
     if (users == NULL || !p->has_user) return MQTT_USER_UNKNOWN;
-    session_charge(c->session, WORK_TOKEN);
+    const struct password_hash *hash = mqtt_users_password(users, p->user);
+    /* A charge gets the waiting input another turn at once, which would never end while a hash is checked. */
+    if (!mqtt_login_is_hashing(c)) session_charge(c->session, WORK_TOKEN);
     claims->sub = p->user;
-    return mqtt_users_check(users, p->user, p->password, &claims->acl);
+    if (hash == NULL || !password_hash_is_slow(hash) || h->ops.check_password == NULL)
+        return mqtt_users_check(users, p->user, p->password, &claims->acl);
+    claims->acl = mqtt_users_acl(users, p->user);
+    return check_slow_hash(c, hash, p->password);
 }
 
 static enum login_result decide(struct mqtt_conn *c, const struct mqtt_connect *p,
@@ -172,6 +206,8 @@ static bool log_in_by_password(struct mqtt_conn *c, const struct mqtt_connect *p
     enum login_result r = login_check_peer(c->session->hub);
     enum mqtt_user_verdict verdict =
         r == LOGIN_GRANTED ? check_password(c, p, &listed) : MQTT_USER_UNKNOWN;
+    if (verdict == MQTT_USER_UNDECIDED) return false;
+    mqtt_login_cancel(c); /* A reload may have removed the hash. */
     if (verdict == MQTT_USER_GRANTED) {
         q.known = &listed;
         c->password_mark = mqtt_users_password_mark(c->session->hub->options->mqtt.users, p->user);

@@ -6,6 +6,7 @@
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
 #include "transport/protocol/mqtt/lockout.h"
+#include "transport/protocol/mqtt/login.h"
 #include "transport/protocol/mqtt/notices.h"
 #include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/publish.h"
@@ -198,7 +199,10 @@ static size_t input(struct session *s, uint8_t *data, size_t len)
         c->over_ws ? proto_ws_input(s, data, len, &reader) : run_packets(c, dun_slice(data, len));
     mqtt_connect_advance(c, dun_slice(data + used, len - used));
     if (c->state == MQTT_CONNECTED && len != 0) c->heard_ms = s->hub->now_ms;
-    if (s->phase != SESSION_OPEN) mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
+    if (s->phase != SESSION_OPEN) {
+        mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
+        mqtt_login_cancel(c);
+    }
     mqtt_conn_trim(c);
     return used;
 }
@@ -329,6 +333,7 @@ static void deinit(struct session *s)
     DUN_LIST_EACH (ms, &c->subs, struct mqtt_sub, in_conn)
         ms->cursor = NULL; /* the hub has freed it */
     mqtt_conn_end(c, SESSION_END_CONNECTION_LOST);
+    mqtt_login_cancel(c);
     mqtt_drop_window(c);
     mqtt_subs_deinit(c);
     if (c->work != NULL) {

@@ -136,6 +136,13 @@ bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice nam
     return u != NULL && u->is_disabled;
 }
 
+const struct password_hash *mqtt_users_password(const struct mqtt_users *users,
+                                                struct dun_slice name)
+{
+    const struct user *u = find_user(users, name);
+    return u != NULL && u->has_password ? &u->password : NULL;
+}
+
 uint32_t mqtt_users_password_mark(const struct mqtt_users *users, struct dun_slice name)
 {
     const struct user *u = find_user(users, name);

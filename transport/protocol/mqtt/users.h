@@ -32,10 +32,18 @@ bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b);
 bool mqtt_users_has(const struct mqtt_users *users, struct dun_slice name);
 /* A disabled user may not log in by any means. mqtt_users_check() does not look at this. */
 bool mqtt_users_is_disabled(const struct mqtt_users *users, struct dun_slice name);
+/* Returns NULL if the user is not listed, or has no password. */
+const struct password_hash *mqtt_users_password(const struct mqtt_users *users,
+                                                struct dun_slice name);
 /* Returns a number that changes with the user's password hash, or 0 if there is none. */
 uint32_t mqtt_users_password_mark(const struct mqtt_users *users, struct dun_slice name);
 
-enum mqtt_user_verdict { MQTT_USER_UNKNOWN, MQTT_USER_WRONG_PASSWORD, MQTT_USER_GRANTED };
+enum mqtt_user_verdict {
+    MQTT_USER_UNKNOWN,
+    MQTT_USER_WRONG_PASSWORD,
+    MQTT_USER_GRANTED,
+    MQTT_USER_UNDECIDED /* only if another thread checks the password */
+};
 
 /* With MQTT_USER_GRANTED, *@acl is JSON in the form of a token's claim `acl`, or empty. It borrows from
  * @users, has full channel names, and may have the placeholders {user} and {client}. */
