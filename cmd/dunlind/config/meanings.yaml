@@ -402,7 +402,7 @@
 - key: mqtt.users
   meaning: >-
     A map from user names to their logins. Each user has one of `password`, `password_file` and `password_hash`. A hash
-    is one of `mosquitto_passwd`: `$6$...`, or `$7$...` with at most 10,000 iterations. With `disabled: true`, the user
+    is [one of `mosquitto_passwd`](../build/mqtt.md#password-hashes). With `disabled: true`, the user
     cannot log in by any means. The optional `acl` adds rights in the lists `subscribe` and `publish`, and takes them away in
     `deny`. Each has up to 64 topic filters, in which `{user}` stands for the user name and `{client}` for the client id.
 - key: mqtt.users_file
