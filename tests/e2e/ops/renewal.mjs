@@ -101,8 +101,7 @@ story('every file takes effect when the link is swapped, and an edited configura
   for (const token of second.tokens) assert.ok(await admits(token));
   for (const token of first.tokens) assert.ok(!(await admits(token)));
   await becomes('it has both cluster keys', async () => (await peer.metrics()).match(/code="key_rotation".* 1$/m));
-  assert.equal(held.socket.readyState, held.socket.OPEN);
-  held.close();
+  assert.equal((await held.end()).code, 3005);
 });
 
 story('while files are half written, their old content stays, and holds up no other kind', async () => {
