@@ -132,6 +132,13 @@ void tls_server_fingerprints(const SSL *ssl, struct dun_buf *out)
         tls_crl_fingerprints(SSL_get0_verified_chain(ssl), out);
 }
 
+static bool may_get_lists(const SSL *ssl)
+{
+    const struct pairs *p = SSL_get_app_data(ssl);
+    const struct tls_listener *l = listener_of(ssl);
+    return l->profile->is_strict && p->of[l->index].ca != NULL;
+}
+
 uint64_t tls_server_anchor(const SSL *ssl)
 {
     const struct pairs *p = SSL_get_app_data(ssl);
@@ -238,7 +245,7 @@ static int on_ticket_made(SSL *ssl, void *arg)
     }
     struct dun_buf note = {0};
     dun_buf_add(&note, &(uint64_t){htobe64((uint64_t)end_s)}, sizeof(uint64_t));
-    if (listener_of(ssl)->profile->is_strict) tls_crl_fingerprints(chain, &note);
+    if (may_get_lists(ssl)) tls_crl_fingerprints(chain, &note);
     int ok = SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), note.data, note.len);
     dun_buf_deinit(&note);
     return ok;
@@ -260,8 +267,8 @@ static SSL_TICKET_RETURN on_ticket_read(SSL *ssl, SSL_SESSION *session, const un
         memcpy(&note, data, sizeof note);
     struct dun_slice noted = noted_fingerprints(session);
     /* Release 0.5.0 notes the fingerprints only if it has lists. */
-    bool hides_chain = listener_of(ssl)->profile->is_strict && noted.len == 0 &&
-                       SSL_SESSION_get0_peer(session) != NULL;
+    bool hides_chain =
+        may_get_lists(ssl) && noted.len == 0 && SSL_SESSION_get0_peer(session) != NULL;
     if (hides_chain || tls_server_find_revoked(listener_of(ssl), noted) != NULL)
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     return be64toh(note) > dun_clock_wall_s() ? SSL_TICKET_RETURN_USE_RENEW

@@ -170,7 +170,10 @@ story('keys and certificates in the file keep working', async () => {
     client: { token: { rsa_public_key: publicKey.export({ type: 'spki', format: 'pem' }), hmac_secret_key: odd } },
     http_server: { tls: { enabled: true, cert_pem: cert, key_pem: readFileSync(key).toString('base64') } },
   });
-  assert.deepEqual([it.status, it.stderr], [0, '']);
+  assert.equal(it.status, 0);
+  assert.deepEqual(it.stderr.replaceAll('\n  ', ' ').match(/^- .*/gm), [
+    '- client.token.rsa_public_key: a token with the claim aud is refused, unless you set token.audience to it',
+  ]);
   const [peer] = (await startCluster({ peers: 1, config: it.stdout })).peers;
   for (const token of [jwt(odd, { sub: 'ann' }), await new SignJWT({ sub: 'ann' }).setProtectedHeader({ alg: 'RS256' }).sign(privateKey)])
     (await connected({ ws: peer.ws.replace('ws:', 'wss:') }, { token })).close();
