@@ -106,6 +106,7 @@ story('under $SYS, an ordinary client is refused, but a bridge is not', async ()
   const publisher = await mqttClient(n1, { version: 4, ...SITE });
   await publisher.publish(STATE, '1');
   await n1.logged(/ mqtt_dropped .* reason=0x87 /);
+  await publisher.disconnect();
 });
 
 story("no message is lost when the bridges' peer is killed under traffic", async (t) => {
