@@ -207,7 +207,7 @@ story('a running peer keeps a revocation until a later list or the end of the au
     await until('the file is refused', WAIT_MS, () => count(refusal) > before);
     await assertNoHandshake(logIn(peer, stolen.pem));
   }
-  await peer.logged(/ renewal_failed .*would admit revoked/, WAIT_MS);
+  await peer.logged(/ renewal_failed .*would admit revoked/, 3 * WAIT_MS); // The peer first gives a writer 20 s to finish.
 
   const successor = makeAuthority('fleet');
   const { pem } = successor.issue('/CN=namesake'); // with the revoked serial number
