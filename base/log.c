@@ -82,7 +82,7 @@ static bool append_field(char *line, size_t *len, const struct dun_log_field *f)
 }
 
 __attribute__((format(printf, 2, 0))) static void encode_text(char *line, const char *fmt,
-                                                              va_list args)
+                                                              va_list *args)
 {
     struct dun_log_fields fields;
     size_t len = 0;
@@ -90,7 +90,6 @@ __attribute__((format(printf, 2, 0))) static void encode_text(char *line, const 
     bool has_room = append(line, &len, fields.event, DUN_TEXT_LINE);
     for (struct dun_log_field f; has_room && dun_log_fields_next(&fields, &f);)
         has_room = append_field(line, &len, &f);
-    dun_log_fields_deinit(&fields);
 }
 
 void dun_log(const struct dun_log *log, enum dun_log_level level, const char *fmt, ...)
@@ -102,7 +101,7 @@ void dun_log(const struct dun_log *log, enum dun_log_level level, const char *fm
     if (encoder != NULL)
         encoder(line, time_text(now), level, fmt, ap);
     else
-        encode_text(line, fmt, ap);
+        encode_text(line, fmt, &ap);
     va_end(ap);
     log->write(log->ctx, level, line);
 }

@@ -9,7 +9,8 @@ static size_t text_offset(struct dun_log_fields *f, char *at)
     char kept = *at;
     va_list args;
     *at = '\0';
-    va_copy(args, f->args);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): the caller has started the list */
+    va_copy(args, *f->args);
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral" /* the compiler has checked the whole format */
     int len = vsnprintf(NULL, 0, f->format, args);
@@ -35,21 +36,20 @@ static bool is_integer_format(const char *from, const char *to)
     return conversion + 1 == to && (*conversion == 'u' || *conversion == 'd');
 }
 
-void dun_log_fields_init(struct dun_log_fields *f, const char *fmt, va_list args)
+void dun_log_fields_init(struct dun_log_fields *f, const char *fmt, va_list *args)
 {
-    va_copy(f->args, args);
-    (void)vsnprintf(f->text, sizeof f->text, fmt, args);
+    va_list copy;
+    f->args = args;
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): the caller has started the list */
+    va_copy(copy, *args);
+    (void)vsnprintf(f->text, sizeof f->text, fmt, copy);
+    va_end(copy);
     /* Of a format that is too long only the event is kept, since a cut could split a conversion. */
     f->lacks_fields = strlen(fmt) >= sizeof f->format;
     (void)snprintf(f->format, sizeof f->format, "%.*s",
                    (int)strcspn(fmt, f->lacks_fields ? " " : ""), fmt);
     f->next = f->format + strcspn(f->format, " ");
     f->event = text_of(f, f->format, f->next);
-}
-
-void dun_log_fields_deinit(struct dun_log_fields *f)
-{
-    va_end(f->args);
 }
 
 bool dun_log_fields_next(struct dun_log_fields *f, struct dun_log_field *out)

@@ -13,7 +13,7 @@ struct dun_log_fields {
     struct dun_slice event;
     char format[DUN_LOG_FORMAT_MAX], *next;
     bool lacks_fields; /* the format was too long */
-    va_list args;
+    va_list *args;     /* borrowed, and only ever copied */
     /* The line without escapes. An encoded line is longer, so what is cut here never fits there. */
     char text[DUN_LOG_ENCODED_MAX];
 };
@@ -24,9 +24,8 @@ struct dun_log_field {
     bool is_quoted, is_integer; /* in the format */
 };
 
-void dun_log_fields_init(struct dun_log_fields *f, const char *fmt, va_list args)
+void dun_log_fields_init(struct dun_log_fields *f, const char *fmt, va_list *args)
     __attribute__((format(printf, 2, 0)));
-void dun_log_fields_deinit(struct dun_log_fields *f);
 /* Returns false after the last field. The slices point into @f. */
 bool dun_log_fields_next(struct dun_log_fields *f, struct dun_log_field *out);
 

@@ -77,13 +77,15 @@ void log_json_encode(char out[DUN_LOG_ENCODED_MAX], const char *time, enum dun_l
 {
     struct line l = {.out = out};
     struct dun_log_fields fields;
-    dun_log_fields_init(&fields, fmt, args);
+    va_list own;
+    va_copy(own, args);
+    dun_log_fields_init(&fields, fmt, &own);
     put_member(&l, "", dun_slice_str("time"), dun_slice_str(time), false);
     put_member(&l, "", dun_slice_str("level"), dun_slice_str(dun_log_level_name(level)), false);
     put_member(&l, "", dun_slice_str("event"), fields.event, false);
     for (struct dun_log_field f; !l.truncated && dun_log_fields_next(&fields, &f);)
         put_field(&l, &f);
-    dun_log_fields_deinit(&fields);
+    va_end(own);
     (void)snprintf(out + l.len, DUN_LOG_ENCODED_MAX - l.len, "%s",
                    l.truncated || fields.lacks_fields ? TRUNCATED_END : "}");
 }

@@ -64,7 +64,7 @@ story('a refused web page is logged, once for each cause, with its headers made 
   await refused(`${peer.url}/events/news`, { 'Sec-Fetch-Site': 'cross-site' });
   await peer.logged(/ origin_refused origin="" .*did not name its origin/);
   await refused(`${peer.admin}/metrics`, { Origin: `http://a" b="\t\x9b\\${'x'.repeat(900)}` });
-  await peer.logged(/ origin_refused origin="http:..a' b='\?{3}x{184}" host=.*may not read the status.* remedy="[^"]+"$/);
+  await peer.logged(/ origin_refused origin="http:..a\\" b=\\"\\u0009\\x9b\\\\x{184}" host=.*may not read the status.* remedy="[^"]+"$/);
   await refused(`${peer.admin}/metrics`, { Host: 'other.example', 'Sec-Fetch-Site': 'same-origin' });
   await peer.logged(/ origin_refused origin="" host="other.example" .*unknown host name/);
   assert.equal(peer.log.filter((line) => line.includes('origin_refused')).length, 4);

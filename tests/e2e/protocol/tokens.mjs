@@ -127,11 +127,11 @@ story('the debug log says what was refused, and for whom', async () => {
   await logs('request=connect code=107 from=127.0.0.1 user="" channel="" why="bad request: a field has the wrong type');
   wrongType.close();
   const raw = await connected(peer, { token: token({ sub: 'an"na\n' }) });
-  const who = `from=127.0.0.1 user="an'na?"`;
+  const who = `from=127.0.0.1 user="an\\"na\\u000a"`;
   await raw.ask({ subscribe: { channel: 'none:a' } });
   await logs(`request=subscribe code=102 ${who} channel="none:a" why="unknown channel: the namespace 'none' is not configured`);
   await raw.ask({ publish: { channel: 'clo"sed\n', data: 1 } });
-  await logs(`request=publish code=103 ${who} channel="clo'sed?" why="permission denied"`);
+  await logs(`request=publish code=103 ${who} channel="clo\\"sed\\u000a" why="permission denied"`);
   raw.batch({ subscribe: { channel: 'b', token: token({ channel: 'c' }) } });
   await logs(`request=subscribe code=3500 ${who} channel="b" why="invalid token"`);
   const garbled = await connected(peer, { token: token() });
