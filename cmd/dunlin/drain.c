@@ -130,9 +130,13 @@ static int run_drain(struct server_api *api, struct drain_request *q)
     int status = q->undo || q->force ? EXIT_FINE : confirm_alternative(api, q);
     if (status != EXIT_FINE) return status;
     status = send_request(api, q);
-    if (status == EXIT_UNKNOWN && is_refusal(api, "unknown_peer"))
-        return give_up(api, EXIT_UNKNOWN, q->peer,
-                       "has not responded, and may yet obey; see dunlin status");
+    if (status == EXIT_UNKNOWN && is_refusal(api, "unknown_peer")) {
+        char what[sizeof api->why];
+        (void)snprintf(what, sizeof what,
+                       "has not responded, and may yet obey; see dunlin status%s",
+                       args_server_options());
+        return give_up(api, EXIT_UNKNOWN, q->peer, what);
+    }
     if (status != EXIT_FINE) return server_api_fail(api, status);
     (void)dun_name_copy(field_string(api->result, "peer"), q->peer); /* for "@" */
     server_api_warn(api);

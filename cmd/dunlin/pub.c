@@ -111,9 +111,9 @@ static int not_confirmed(const struct server_api *a, const char *key, int status
     bool reached = r->address[0] != '\0'; /* else the error names all that were tried */
     return args_fail(status,
                      "pub: not published: %.*s\n        %s%s%sHow are the servers? "
-                     "dunlin status. Others: --server URL,URL",
+                     "dunlin status%s\n        Others: --server URL,URL",
                      (int)error.len, (const char *)error.data, reached ? "Asked last: " : "",
-                     reached ? r->url : "", reached ? ". " : "");
+                     reached ? r->url : "", reached ? ". " : "", args_server_options());
 }
 
 static int report_failure(const struct server_api *a, const char *key, int status)

@@ -144,10 +144,11 @@ static int choose_peers(struct rebalance *r)
     for (struct dun_slice rest = dun_slice_str(r->names != NULL ? r->names : ""); rest.len > 0;) {
         struct dun_slice name = dun_slice_take(&rest, ',');
         if (find_peer(r, name) == NULL)
-            return set_failure(r, EXIT_REFUSED,
-                               "\"%.*s\" is unknown, not ready or drained; dunlin status lists the "
-                               "peers",
-                               (int)name.len, (const char *)name.data);
+            return set_failure(
+                r, EXIT_REFUSED,
+                "\"%.*s\" is unknown, not ready or drained; dunlin status%s lists the "
+                "peers",
+                (int)name.len, (const char *)name.data, args_server_options());
     }
     if (r->names != NULL && r->count == 1)
         return set_failure(r, EXIT_REFUSED,
@@ -191,7 +192,8 @@ static int poll_counts(struct rebalance *r, uint64_t *moved)
     *moved = read_counts(r, &serving);
     if (serving == r->count) return EXIT_FINE;
     return set_failure(r, EXIT_REFUSED,
-                       "a peer has stopped taking clients; see dunlin status, and repeat this");
+                       "a peer has stopped taking clients; see dunlin status%s and repeat this",
+                       args_server_options());
 }
 
 static uint64_t count_all(const struct rebalance *r)

@@ -239,6 +239,7 @@ static void warn_if_public(const struct file *f, const char *key, const char *va
                            const struct config_source *at)
 {
     bool is_secret = config_is_secret(key) && !config_is_path(key) && value[0] != '\0' &&
+                     strcmp(value, "...") != 0 &&
                      fnmatch(CONFIG_USERS_KEY ".*.@(disabled|acl.subscribe|acl.publish|acl.deny)",
                              key, FNM_EXTMATCH) != 0;
     if (*f->has_secret || !(is_secret || has_key_in_query(value))) return;
