@@ -45,7 +45,9 @@ story('events name each end of a connection, and nobody else publishes to their 
   await ends(2);
   await connect(n2, { keepalive: 1 });
   await ends(3);
-  (await connect(n2)).send({ cmd: 'publish', topic: EVENTS, payload: '{"event":"forged","client_id":"d"}', qos: 1, messageId: 1 });
+  const forger = await connect(n2);
+  await forger.publish(EVENTS, '{"event":"forged","client_id":"d"}');
+  forger.send({ cmd: 'publish', topic: 'malformed/#', payload: '' });
   await ends(4);
   await connect(n2);
   await call(n1, 'sessions_remove', { user: '', client_id: 'd' });
