@@ -79,7 +79,7 @@ story('too little memory reaches all voters, and the steps of the finding bring 
   const wrong = configOf({}, '1MiB');
   const { status, stderr } = await roll(peers, wrong, '--allow-loss');
   assert.equal(status, 0, stderr);
-  assert.match(stderr, /warning: n1 .* store.max_memory.*\n.*warning: n2 .*\(history_set_aside\)/);
+  assert.match(stderr, /warning: n1 .* store.max_memory \(keeps_less\).*\n.*warning: n2 .*\(history_set_aside\)/);
   const sets = peers.map(setsOf);
   await restart(peers, wrong);
   assert.deepEqual(peers.map(setsOf), sets);
@@ -93,7 +93,7 @@ story('the rolling restart stops at a shorter history, also with the files of an
   for (const attempt of ['first', 'second']) {
     const { status, stderr, restarted } = await roll(peers, configOf({ history_size: 1 }));
     assert.deepEqual([status, restarted], [1, ['n1']], `the ${attempt} run: ${stderr}`);
-    assert.match(stderr, /stopped at n1: .* history_size[^]*resume at n1 miss messages[^]*Not touched: n2 n3/);
+    assert.match(stderr, /stopped at n1: .* history_size [^]*resume at n1 miss messages[^]*Not touched: n2 n3/);
     await soon('the finding', () => findingOf(peers[0]));
   }
   // n3 keeps less than the others once those have more memory, but it loses nothing.
