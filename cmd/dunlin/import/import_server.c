@@ -302,12 +302,6 @@ static void import_tokens(struct import *im)
             note_at(im, NOTE_FIX, url, "is left out; set token.jwks_url to the keys of one issuer");
         else
             result_text(&im->result, "token.jwks_url", url->text);
-        if (find_top(im, "client.token.audience", "token_audience") == NULL)
-            note_at(
-                im, NOTE_REFUSED, url,
-                "these keys may also sign tokens for other applications, and Centrifugo accepts "
-                "those; set token.audience to the aud claim of your tokens, or to none if they "
-                "have no aud");
         for (size_t i = 0; i < DUN_COUNT(keys); i++)
             if (keys[i] != NULL)
                 note_at(im, NOTE_UNNEEDED, keys[i],
