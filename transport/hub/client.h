@@ -33,6 +33,7 @@
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/order.h"
 #include "transport/hub/cursor/sub.h"
+#include "transport/hub/log/expiry.h"
 
 /* The reason to give if sub_create() finds no room. It fits into a WebSocket's close frame. */
 #define BUDGET_REFUSAL                                                                       \

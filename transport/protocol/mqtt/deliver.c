@@ -1,7 +1,6 @@
 /* transport/protocol/mqtt/deliver.c: see the header. */
 #include "transport/protocol/mqtt/deliver.h"
 
-#include "transport/hub/log/expiry.h"
 #include "transport/protocol/mqtt/message.h"
 #include "transport/protocol/mqtt/order.h"
 #include "transport/protocol/mqtt/permit.h"
