@@ -39,7 +39,7 @@ const SECRET = 'a secret of sixteen bytes and more';
 // Keys that are data: ids of clients, names of peers, and close codes.
 const DATA_KEY = /^([0-9a-f-]{16,}|n\d|\d+)$/;
 // Fields that come and go with the timing of a run.
-const TRANSIENT = /\.(skew_ms|skew_peer|partial|kafka\.why|kafka\.remedy|closes\.\*|errors\.\*|figures\.(published|delivered|gaps|commits|store))$/;
+const TRANSIENT = /\.(skew_ms|skew_peer|partial|comparing|kafka\.why|kafka\.remedy|closes\.\*|errors\.\*|figures\.(published|delivered|gaps|commits|store))$/;
 
 /** One fact for each field of @value, with its type. */
 function addJson(facts, where, value, path = '') {
