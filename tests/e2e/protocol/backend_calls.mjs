@@ -44,7 +44,7 @@ story('messages and values', () =>
     assert.equal((await api('values', [], { channel })).values[0].b64data, 'AP8B');
     assert.deepEqual((await api('values_remove', [], { channel })).channels, [channel]);
     await api('history_remove', [channel]);
-    assert.deepEqual((await api('history', [channel], { limit: 9 })).publications, []);
+    assert.deepEqual((await api('history', [channel], { limit: 9 })).publications.map(({ tags }) => tags), [{ deleted: 'true' }]);
     assert.deepEqual(await api('rpc', ['echo', ['é']]), { data: ['é'] });
     assert.equal((await api('info')).nodes.length, 1);
     assert.deepEqual([await api('broadcast', [[], 1]), await api('batch', [[]])], [{ responses: [] }, { replies: [] }]);
