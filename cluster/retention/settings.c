@@ -181,11 +181,17 @@ struct dun_blob *retention_correct_publish(struct retention *r, struct dun_slice
     struct store_publish_options *o = &op.publish.options;
     uint64_t usual_ms =
         r->usual[ns - store_namespaces(r->shared->store, &count)][RETENTION_VALUE_TTL];
+    /* A message's own expiry is no mistake in a peer's settings. */
+    struct store_envelope e = store_envelope_read(op.publish.tags);
+    if ((e.flags & STORE_ENVELOPE_EXPIRY) != 0 &&
+        store_envelope_value_ttl_ms(e.expiry_s) < usual_ms)
+        usual_ms = store_envelope_value_ttl_ms(e.expiry_s);
     bool ends_value = !o->skip_history && !pattern_in_tree(op.publish.channel);
     uint64_t announced = o->value_ttl_ms & STORE_TTL_ANNOUNCED;
     if (o->keep ? or_endless(o->value_ttl_ms - announced) >= usual_ms
                 : usual_ms == 0 || !ends_value)
         return NULL;
+    if (!o->keep && ns->announce_deletions) announced = STORE_TTL_ANNOUNCED;
     if (!o->keep) o->state_full = store_state_full(r->shared->store);
     o->keep = true;
     o->value_ttl_ms = usual_ms == UINT64_MAX ? 0 : usual_ms + announced;

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
 import { call, eventStream } from '../lib/http.mjs';
-import { channelOf, startMqtt } from '../lib/mqtt.mjs';
+import { channelOf, mqttClient, planMqtt, startMqtt } from '../lib/mqtt.mjs';
 import { conforms, messagesUntilNow, textsUntilNow } from '../lib/mqtt_statements.mjs';
+import { story } from '../lib/peers.mjs';
 import { sleep, until } from '../lib/wait.mjs';
 
 const [n1, n2] = (await startMqtt()).peers;
@@ -140,6 +141,15 @@ conforms('a web page learns that a retained message has expired, and a device ge
   const { publications, gap } = await call(n2, 'history', { channel: channelOf(t), limit: -1, since: { offset: 1 } });
   assert.deepEqual([publications.map(({ data, tags }) => [data, tags]), gap], [[[null, { deleted: 'true' }]], undefined]);
   assert.deepEqual(await textsUntilNow(device, publisher, t), []);
+});
+
+story('a retained message is deleted at its expiry although the peers have different namespaces', async () => {
+  const cluster = await planMqtt({ peers: 1, edges: 1 });
+  cluster.all.at(-1).extra = [...cluster.all.at(-1).extra, '--set', 'namespaces.other.presence=true'];
+  const { peers: [peer] } = await cluster.start();
+  await until('the difference is known', 20_000, async () => (await peer.status()).health.findings.some(({ code }) => code === 'namespaces_differ'));
+  await (await mqttClient(peer)).publish('a', 'brief', { retain, properties: { messageExpiryInterval: 1 } });
+  await until('it is deleted', 20_000, async () => (await call(peer, 'history', { channel: channelOf('a'), limit: 1 })).publications[0]?.tags?.deleted);
 });
 
 // The store keeps this value for 16 s.
