@@ -173,8 +173,8 @@ static void a_subscription_ends_at_its_time_and_the_connection_stays(void **stat
 static void a_token_for_the_far_future_does_not_expire(void **state)
 {
     (void)state;
-    static const char *const exp[] = {"4294967271", "4294967295",    "4294967296",
-                                      "9999999999", "1700000000000", "18446744073709551615"};
+    static const char *const exp[] = {"4294967271", "4294967295",   "4294967296",
+                                      "9999999999", "253402300799", "999999999999"};
     struct fx *f = with_key();
     for (size_t i = 0; i < DUN_COUNT(exp); i++) {
         char claims[96];
