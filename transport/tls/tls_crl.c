@@ -377,7 +377,7 @@ bool tls_crl_may_replace(const struct tls_crl *crl, const struct tls_crl *old,
         (void)snprintf(
             problem, TLS_CRL_PROBLEM_MAX,
             "would admit revoked certificates again; it needs the list of %s from %s, or "
-            "a later one",
+            "a later one, before the peer restarts",
             issuer, date);
         ERR_clear_error();
         return false;

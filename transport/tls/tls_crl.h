@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "transport/tls/tls_chain.h"
 
-enum { TLS_CRL_PROBLEM_MAX = 240 };
+enum { TLS_CRL_PROBLEM_MAX = 272 };
 
 struct tls_crl;
 

@@ -193,6 +193,18 @@ static void log_changes(const struct changes *ch, const struct dun_log *log)
             (int)later.len, (const char *)later.data);
 }
 
+/* A key that an edit has lost looks like any other change, although it admits stolen devices again. */
+static void log_ended_revocations(const struct config *used, const struct config *merged,
+                                  const struct dun_log *log)
+{
+    if (used->mqtt.crl_file == NULL || merged->mqtt.crl_file != NULL ||
+        merged->mqtt.client_ca == NULL)
+        return;
+    dun_log(log, DUN_LOG_WARN,
+            "crl_removed why=\"mqtt.crl_file is no longer set, so revoked certificates are "
+            "admitted again\" remedy=\"if that is not meant, set it again and reload\"");
+}
+
 static void destroy(struct config *c)
 {
     if (c == NULL) return;
@@ -236,6 +248,7 @@ struct config *reload_prepare(struct reloader *r, const struct config *next,
     if (merged->fault_count == 0) {
         reload_log_warnings(next, log);
         log_changes(&ch, log);
+        log_ended_revocations(used, merged, log);
         r->needs_restart = ch.later.len > 0;
     } else {
         log_bad_mix(merged, &ch, log);

@@ -214,6 +214,10 @@ story('a running peer keeps a revocation until a later list or the end of the au
   put([successor.text, other.text], mqtt.client_ca);
   reload();
   await until('the new authority counts', WAIT_MS, () => logIn(peer, pem).then((client) => client.code === 0, () => false));
+
+  delete mqtt.crl_file;
+  reload();
+  await peer.logged(/ crl_removed /);
 });
 
 story('a reload closes the connections of a disabled user, and drops their wills', async () => {
