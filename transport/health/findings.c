@@ -135,7 +135,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"few_voters", LEVEL_WARNING, "voters", NULL,
          "run three voters: start more peers, and name them in dunlin voters set"},
     [FINDING_DRAINED] = {"drained", LEVEL_NOTICE, "drained", NULL,
-                         "stop or restart it, or run dunlin drain --undo with its name"},
+                         "stop or restart it, or run dunlin drain PEER --undo"},
     [FINDING_RESTART_NEEDED] =
         {"restart_needed", LEVEL_NOTICE, "reload", NULL,
          "restart the peers one at a time; restart_needed in the log names the keys"},

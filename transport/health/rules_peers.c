@@ -3,9 +3,11 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/text.h"
 #include "transport/health/clients.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum {
     SKEW_MS = 1000,
@@ -89,8 +91,15 @@ static void judge_stop(const struct facts *f, const struct peer_facts *p, struct
 
 static void judge_drain(const struct peer_facts *p, struct findings *all)
 {
-    if (p->drained)
+    if (!p->drained) return;
+    struct finding *found =
         facts_note(all, FINDING_DRAINED, p, "%.*s is drained, and takes no clients", TEXT(p->name));
+    if (found == NULL) return;
+    char name[DUN_SHELL_WORD_SIZE], word[DUN_SHELL_WORD_SIZE];
+    (void)snprintf(name, sizeof name, "%.*s", TEXT(p->name));
+    dun_buf_str(&found->remedy, "stop or restart it, or run dunlin drain ");
+    dun_buf_str(&found->remedy, dun_text_shell_word(name, "PEER", word));
+    dun_buf_str(&found->remedy, " --undo");
 }
 
 static void judge_reload(const struct peer_facts *p, struct findings *all)
@@ -103,7 +112,7 @@ static void judge_reload(const struct peer_facts *p, struct findings *all)
     if (p->report.renewal_failed)
         facts_note(all, FINDING_RENEWAL_FAILED, p,
                    "%.*s cannot use a changed certificate or key file, so it runs with the old "
-                   "content, and may not start again",
+                   "content, which a restart would lose",
                    TEXT(p->name));
     if (p->report.restart_needed)
         facts_note(all, FINDING_RESTART_NEEDED, p,

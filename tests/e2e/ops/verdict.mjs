@@ -315,7 +315,7 @@ provokesInFull(['drained', 'all_drained'], async (sees) => {
   const { peers: [n1], edges: [e1, e2] } = await startCluster({ edges: 2 });
   await until('e1 has heard that e2 is ready', 10_000, () => call(e1, 'drain', { peer: '@', dry_run: true }));
   await succeeds([n1], 'drain', 'e1');
-  await sees('drained', n1, e1, e2);
+  assert.match((await sees('drained', n1, e1, e2)).remedy, /run dunlin drain e1 --undo$/);
   const names = ['e1', 'e2', 'n1', 'n2', 'n3'];
   for (const name of names) await succeeds([n1], 'drain', name, '--force', '--no-wait');
   await sees('all_drained', n1, e1);
