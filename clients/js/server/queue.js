@@ -14,7 +14,9 @@ import { Step } from './step.js';
 const HOLD_MS = 20; // It counts for each running step of the line, so that slow requests cannot take all connections.
 const BATCH_BYTES_MAX = 256 << 10;
 const ITEM_BYTES = 32; // This covers what a batch adds to a command.
-const NO_BATCHES_MS = 30_000;
+// An outage can look like a proxy that blocks batches, so the pause without them begins short, and doubles.
+const NO_BATCHES_MS_MIN = 1000;
+const NO_BATCHES_MS_MAX = 30_000;
 // Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
 const COPIES_MAX = 4;
 const COPIES_BYTES_MAX = BATCH_BYTES_MAX / 4;
@@ -35,6 +37,7 @@ export class Queue {
   #changed = new Set();
   #batchesWork = false;
   #noBatchesUntil = 0;
+  #noBatchesMs = NO_BATCHES_MS_MIN;
   #bytesMax = BATCH_BYTES_MAX;
   #mayPublish = true;
   #send;
@@ -153,8 +156,11 @@ export class Queue {
     this.#mayPublish &&= step.mayPublish;
     if (step.batches === 'are too large') this.#bytesMax = Math.min(this.#bytesMax, step.bytes / 2);
     for (const item of [...ended, ...returned]) this.#advance(item);
-    this.#batchesWork ||= step.batches === 'work';
-    if (step.batches === 'are blocked') this.#noBatchesUntil = performance.now() + NO_BATCHES_MS;
+    if (step.batches === 'work') [this.#batchesWork, this.#noBatchesMs] = [true, NO_BATCHES_MS_MIN];
+    if (step.batches === 'are blocked' && performance.now() >= this.#noBatchesUntil) {
+      this.#noBatchesUntil = performance.now() + this.#noBatchesMs;
+      this.#noBatchesMs = Math.min(2 * this.#noBatchesMs, NO_BATCHES_MS_MAX);
+    }
     this.#flush();
   }
 

@@ -128,7 +128,8 @@ export class Step {
 
   /** Gives up the batch, so that its publishes go in smaller ones, or each alone. */
   split() {
-    for (const item of this.items) this.#returned.add(Object.assign(item, { alone: this.batches !== 'are too large' }));
+    const alone = this.batches !== 'are too large' && this.batches !== 'are blocked';
+    for (const item of this.items) this.#returned.add(Object.assign(item, { alone }));
   }
 
   /** @param {{ code: number, message?: string, detail?: string }} error @returns {Failure} */

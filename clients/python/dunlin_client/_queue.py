@@ -19,7 +19,9 @@ from ._step import Step
 HOLD_S = 0.02  # It counts for each running step of the line, so that slow requests cannot take all connections.
 BATCH_BYTES_MAX = 256 << 10
 ITEM_BYTES = 32  # This covers what a batch adds to a command.
-NO_BATCHES_S = 30
+# An outage can look like a proxy that blocks batches, so the pause without them begins short, and doubles.
+NO_BATCHES_S_MIN = 1
+NO_BATCHES_S_MAX = 30
 # Above both limits, a broadcast is cheaper than a publish to each of its busy channels.
 COPIES_MAX = 4
 COPIES_BYTES_MAX = BATCH_BYTES_MAX // 4
@@ -53,6 +55,7 @@ class Queue:
         self._changed: dict[Line, None] = {}
         self._batches_work = False
         self._no_batches_until = 0.0
+        self._no_batches_s = NO_BATCHES_S_MIN
         self._bytes_max = BATCH_BYTES_MAX
         self._may_publish = True
 
@@ -173,9 +176,11 @@ class Queue:
         if step.batches == "are too large":
             self._bytes_max = min(self._bytes_max, step.size // 2)
         self._advance(ended + returned)
-        self._batches_work |= step.batches == "work"
-        if step.batches == "are blocked":
-            self._no_batches_until = monotonic() + NO_BATCHES_S
+        if step.batches == "work":
+            self._batches_work, self._no_batches_s = True, NO_BATCHES_S_MIN
+        if step.batches == "are blocked" and monotonic() >= self._no_batches_until:
+            self._no_batches_until = monotonic() + self._no_batches_s
+            self._no_batches_s = min(2 * self._no_batches_s, NO_BATCHES_S_MAX)
         if line := self._line_of.get(step):
             self._changed[line] = None
             if line.holder is step and (step.attempts or not step.items):

@@ -143,7 +143,7 @@ class Step:
         """Gives up the batch, so that its publishes go in smaller ones, or each alone."""
         self._returned.update(self.items)
         for item in self.items:
-            item.alone = self.batches != "are too large"
+            item.alone = self.batches not in ("are too large", "are blocked")
 
     def receive(self, peer: Peer, status: int, text: str) -> bool:
         """Gives False if the response is not the API's reply."""

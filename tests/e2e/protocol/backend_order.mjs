@@ -132,6 +132,13 @@ const CASES = {
     await Promise.all([burst(api, a, 20), burst(api, b, 20)]);
     assert.deepEqual([await stored(a), await stored(b)], [range(20), range(20)]);
   }])),
+  async batchesResumeAfterOutage(api, proxy, a) {
+    let failures = peers.length;
+    // At one publish for each round trip, the burst would outlast its timeout.
+    always(proxy, ({ body, forward, res }) => (body.commands && failures-- > 0 ? Object.assign(res, { statusCode: 502 }) && 'a page' : sleep(100).then(() => forward())));
+    await burst(api, a, 300);
+    assert.deepEqual(await stored(a), range(300));
+  },
   async refusedChannelDelaysNoOther(api, proxy, a, b) {
     let refuses = true;
     always(proxy, async ({ body, forward }) => {
