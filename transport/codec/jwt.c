@@ -403,7 +403,6 @@ dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy, stru
         return wrong_type(refusal, "all", "the payload must be a JSON object");
     e = read_claims(&raw, scratch, &c, refusal);
     if (e == DUN_OK) e = check_date(raw.nbf, "nbf", refusal);
-    if (e == DUN_OK) e = check_date(raw.iat, "iat", refusal);
     if (e == DUN_OK) e = check_claims(&raw, &c, h.alg, policy, refusal);
     if (e != DUN_OK) return e;
     /* This claim grants nothing, so one of another type does not fail the token. */

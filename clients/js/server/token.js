@@ -19,7 +19,7 @@ const TOO_FAR = 1e12;
 /** A peer refuses a token with a date in milliseconds. @param {Record<string, any>} payload */
 function checkDates(payload) {
   for (const terms of [payload, ...Object.values(payload.subs ?? {})])
-    for (const claim of ['exp', 'expire_at', 'nbf', 'iat'])
+    for (const claim of ['exp', 'expire_at', 'nbf'])
       if (Number(terms?.[claim]) >= TOO_FAR) throw new TypeError(`${claim} must be seconds since 1970, not milliseconds`);
 }
 

@@ -28,7 +28,7 @@ def check_dates(payload: Mapping[str, Any]) -> None:
     """A peer refuses a token with a date in milliseconds."""
     subs = payload.get("subs")
     for terms in (payload, *(subs.values() if isinstance(subs, Mapping) else ())):
-        for claim in ("exp", "expire_at", "nbf", "iat"):
+        for claim in ("exp", "expire_at", "nbf"):
             seconds = 0.0
             with suppress(KeyError, TypeError, ValueError):  # It may be absent, or a datetime, which PyJWT converts.
                 seconds = float(terms[claim])

@@ -98,7 +98,7 @@ story('only a wrong signature is logged as a wrong secret', async () => {
 
 story('a time in milliseconds is refused, and the log names its claim', async () => {
   const ms = Date.now() + 600_000;
-  for (const claims of [{ exp: ms }, { expire_at: `${ms}` }, { nbf: ms + 0.5 }, { iat: Date.now() }, { subs: { a: { expire_at: ms } } }]) {
+  for (const claims of [{ exp: ms }, { expire_at: `${ms}` }, { nbf: ms + 0.5 }, { subs: { a: { expire_at: ms } } }]) {
     const [claim] = Object.keys(claims);
     assert.equal((await refused({ token: token(claims) })).code, 3500, claim);
     assert.equal((await request(`${n1.url}/poll/open:a?token=${token(claims)}`)).status, 401, claim);

@@ -92,7 +92,7 @@ static void claims_decide(void **state)
         {"{\"exp\":1798160400000,\"expire_at\":1001}", JWT_CONNECTION, DUN_E_TOO_BIG},
         {"{\"expire_at\":1798160400000000000}", JWT_CONNECTION, DUN_E_TOO_BIG},
         {"{\"nbf\":1.7981604e12}", JWT_CONNECTION, DUN_E_TOO_BIG},
-        {"{\"iat\":1798160400000}", JWT_CONNECTION, DUN_E_TOO_BIG},
+        {"{\"iat\":1798160400000}", JWT_CONNECTION, DUN_OK},
         {"{\"iat\":\"today\",\"info\":{\"exp\":1798160400000}}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":-1e3}", JWT_CONNECTION, DUN_E_EXPIRED},
         {"{\"exp\":-1}", JWT_CONNECTION, DUN_E_EXPIRED},
@@ -137,8 +137,6 @@ static void no_grant_ends_in_milliseconds(void **state)
     ASSERT_SLICE(refusal.value, "1798160400000");
     assert_int_equal(jwt_read_claims(dun_slice_str(subs), &s, &c), DUN_E_TOO_BIG);
     assert_int_equal(jwt_read_claims(S("{\"expire_at\":1.8e12}"), &s, &c), DUN_E_TOO_BIG);
-    assert_int_equal(jwt_read_claims(S("{\"iat\":1.8e12}"), &s, &c),
-                     DUN_OK); /* only tokens have it */
     dun_buf_deinit(&s);
 }
 
