@@ -171,8 +171,11 @@ static void check_audience(struct config *c)
     config_fault(
         c, config_source_of(c, key),
         "token.audience: is required with %s, or tokens for other applications would pass; "
-        "set it to the aud claim of your tokens, or to none if they have no aud",
-        key);
+        "set it to the aud claim of your tokens, or to none if they have no aud%s",
+        key,
+        c->token_secret != NULL
+            ? "; first give that aud to the tokens that you sign with token.hmac_secret"
+            : "");
 }
 
 void token_check(struct config *c)
