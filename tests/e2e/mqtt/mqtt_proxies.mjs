@@ -132,7 +132,7 @@ for (const name of Object.keys(PROXIES)) {
     await assertDelivers(site, subs, 'at first');
 
     await publish('mqtts', 'forbidden', 'x');
-    const refusal = new RegExp(` mqtt_refused .*user="a test" from=${DEVICE_ADDRESS} `);
+    const refusal = new RegExp(` mqtt_dropped .*user="a test" from=${DEVICE_ADDRESS} `);
     await until("a peer logs the certificate's user and the device's address", WAIT_MS, () =>
       peers.some((peer) => peer.log.some((line) => refusal.test(line))),
     );

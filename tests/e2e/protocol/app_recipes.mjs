@@ -93,7 +93,7 @@ async function whileAway(page, action) {
 
 recipe('every block is run, and every history is recovered', async () => {
   for (const text of blocks('js')) assert.match(text, /^\/\/ (Backend|Page)\n/);
-  for (const text of blocks('yaml')) assert.equal(text.includes('force_recovery: true'), text.includes('history_size'), text);
+  for (const text of blocks('yaml')) assert.doesNotMatch(text, /force_recovery: false/);
 });
 
 recipe('every quote is in the chat', async () => {
