@@ -46,7 +46,7 @@ story('a mix that opens the API is refused', async () => {
   assert.equal(await info(peer), 401);
 });
 
-story('issuer and audience change, also for the next token of an open connection', async () => {
+story('issuer and audience change, also for open connections and subscription tokens', async () => {
   const config = (name) => `token: {hmac_secret: ${SECRET}, issuer: ${name}, audience: ${name}}\n`;
   const token = (iss, aud, more) => jwt(SECRET, { sub: 'ann', exp: inSeconds(600), iss, aud, ...more });
   const peer = await start(config('old'), { extra: ['--set', 'workers=1'] });
@@ -62,9 +62,11 @@ story('issuer and audience change, also for the next token of an open connection
   await reload(peer, config('new'), / reloaded changed=token\.issuer,token\.audience$/);
   await until('the new names count', 5000, () => connects('new', 'new'));
   assert.deepEqual([await connects('old', 'new'), await connects('new', 'old')], [false, false]);
-  const subscribe = (channel, name) => ann.ask({ subscribe: { channel, token: token(name, name, { channel }) } });
+  assert.equal((await ann.closed).code, 3005);
+  const renewed = await connected(peer, { token: token('new', 'new') });
+  const subscribe = (channel, name) => renewed.ask({ subscribe: { channel, token: token(name, name, { channel }) } });
   assert.equal((await subscribe('a', 'new')).error, undefined);
-  assert.equal((await subscribe('b', 'old')).error.code, 103);
+  assert.equal((await subscribe('b', 'old')).error.code, 109); // so that the SDK fetches another
 });
 
 story('an open connection loses the API with its authority, and only then', async () => {
