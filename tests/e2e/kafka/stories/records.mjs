@@ -110,6 +110,7 @@ token: {hmac_secret: ${SECRET}}
 api: {key: ${API_KEY}}
 kafka: {brokers: [${kafka.bootstrap}], topics: [keyed]}
 namespaces:
+  - {name: /, allow_subscribe_for_client: true}
   - {name: plain, kafka_topic: plain, kafka_private_keys: false, allow_subscribe_for_client: true}
   - {name: go, kafka_topic: go, kafka_direction: out, kafka_partitioner: fnv1a, kafka_tags: [dunlin-user],
      allow_publish_for_client: true}
