@@ -188,13 +188,16 @@ static void print_plan(const struct run *r)
     (void)fflush(stdout);
 }
 
+/* These are set before the handler, which may call only async-signal-safe functions. */
+static const char *server_options, *key_options;
+
 static void on_interrupt(int number)
 {
     const char *const pieces[] = {"\ndunlin: voters: the change goes on; see dunlin status",
-                                  args_server_options(),
+                                  server_options,
                                   " or dunlin voters cancel",
-                                  args_server_options(),
-                                  args_key_options(),
+                                  server_options,
+                                  key_options,
                                   "\n"};
     for (size_t i = 0; i < DUN_COUNT(pieces); i++)
         if (write(STDERR_FILENO, pieces[i], strlen(pieces[i])) < 0) break;
@@ -211,6 +214,8 @@ static int carry_out(struct run *r)
     server_api_warn(&r->api);
     if (!r->api.s->json) print_plan(r);
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
+    server_options = args_server_options();
+    key_options = args_key_options();
     if (!r->request->upgrade && !r->request->cancel && signal(SIGINT, on_interrupt) == SIG_IGN)
         (void)signal(SIGINT, SIG_IGN);
     status = follow(r);
