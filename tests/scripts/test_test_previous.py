@@ -2,6 +2,7 @@
 """scripts/test --previous tolerates exactly the failures that are listed."""
 
 import runpy
+import tempfile
 import unittest
 from pathlib import Path
 from xml.etree import ElementTree
@@ -13,6 +14,13 @@ says = "4 !== 1"
 gain = "It comes once."
 upgrade = "None."
 story = "a/#"
+"""
+STEP = """[[step]]
+file = "a.mjs"
+after = "'add'"
+insert = ", '--force'"
+gain = "It stops."
+upgrade = "Add --force."
 """
 LISTED = "not ok 1 - a/\\#\n  ---\n  error: |-\n\n    4 !== 1\n  ...\n"
 
@@ -50,6 +58,28 @@ class Differences(unittest.TestCase):
         for old, new in (("e2e/a", "e2e/gone"), ("4 !== 1", ""), ("gain", "why"), ("None.", ""), ("]]", "]")):
             with self.subTest(old), self.assertRaisesRegex(SystemExit, "previous_differences.toml"):
                 passes("run", "", entry=ENTRY.replace(old, new))
+
+
+def after_step(source: str, step: str = STEP) -> str:
+    with tempfile.TemporaryDirectory() as tree:
+        (Path(tree) / "a.mjs").write_text(source)
+        SCRIPT["take_steps"](step, Path(tree))
+        return (Path(tree) / "a.mjs").read_text()
+
+
+class Steps(unittest.TestCase):
+    def test_a_step_adds_its_text(self) -> None:
+        self.assertEqual(after_step("tool('add');"), "tool('add', '--force');")
+
+    def test_a_step_needs_exactly_one_place(self) -> None:
+        for source in ("tool('remove');", "tool('add'); tool('add');"):
+            with self.subTest(source), self.assertRaisesRegex(SystemExit, "exactly once"):
+                after_step(source)
+
+    def test_a_malformed_step_is_refused(self) -> None:
+        for old, new in (("a.mjs", "gone.mjs"), ("It stops.", ""), ("insert", "replace")):
+            with self.subTest(old), self.assertRaisesRegex(SystemExit, "previous_differences.toml"):
+                after_step("tool('add');", STEP.replace(old, new))
 
 
 if __name__ == "__main__":
