@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_pattern.h"
-#include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 #include "transport/protocol/mqtt/acl_file.h"
 #include "transport/protocol/mqtt/users.h"
@@ -385,34 +384,6 @@ static void add_rules(struct config *c, const struct hub_namespace *ns, const st
     }
 }
 
-static void write_list(const struct hub_namespace *ns, const struct user_draft *u, enum field right,
-                       struct json_obj *acl)
-{
-    struct dun_slice rest = dun_buf_view(&u->acl[right].entries);
-    struct dun_buf channel = {0};
-    if (rest.len == 0) return;
-    struct json_arr array = json_obj_array(acl, rights[right]);
-    while (rest.len != 0) {
-        channel.len = 0;
-        dun_buf_printf(&channel, "%s:", ns->store.name);
-        dun_buf_slice(&channel, dun_slice_take(&rest, '\0'));
-        json_arr_text(&array, dun_buf_view(&channel));
-    }
-    json_arr_end(&array);
-    dun_buf_deinit(&channel);
-}
-
-static void write_acl(const struct hub_namespace *ns, const struct user_draft *u,
-                      struct dun_buf *out)
-{
-    out->len = 0;
-    if (u->acl[SUBSCRIBE].entries.len + u->acl[PUBLISH].entries.len == 0) return;
-    struct json_obj acl = json_obj_begin(out);
-    write_list(ns, u, SUBSCRIBE, &acl);
-    write_list(ns, u, PUBLISH, &acl);
-    json_obj_end(&acl);
-}
-
 static void resolve_password(struct config *c, struct user_draft *u,
                              config_password_reader read_password)
 {
@@ -441,6 +412,19 @@ static void check_denied_name(struct config *c, const struct user_draft *u)
                      u->name, flaw);
 }
 
+/* Names only the first such user, because a fleet's users are all alike. */
+static void warn_idle_grants(struct config *c, enum field right)
+{
+    const struct user_draft *u = c->mqtt.users.first;
+    while (u != NULL && u->acl[right].entries.len == 0)
+        u = u->next;
+    if (u == NULL) return;
+    config_warn(c, &u->acl[right].at,
+                CONFIG_USERS_KEY ".%s.acl.%s restricts nothing, because allow_%s_for_client admits "
+                                 "every user and a list only adds rights; remove one of the two",
+                u->name, rights[right], rights[right]);
+}
+
 void config_users_build(struct config *c, const struct hub_namespace *ns,
                         config_password_reader read_password)
 {
@@ -453,7 +437,6 @@ void config_users_build(struct config *c, const struct hub_namespace *ns,
     }
     struct mqtt_users *table = mqtt_users_create();
     const struct mqtt_rules rules = {.listed = mqtt_acl_create(), .file = users->acl_file};
-    struct dun_buf acl = {0};
     mqtt_users_set_rules(table, rules);
     users->acl_file = NULL;
     for (struct user_draft *u = users->first; u != NULL && !config_is_full(c); u = u->next) {
@@ -461,13 +444,12 @@ void config_users_build(struct config *c, const struct hub_namespace *ns,
         check_denied_name(c, u);
         for (enum field right = SUBSCRIBE; right <= DENY; right++)
             add_rules(c, ns, u, right, rules.listed);
-        write_acl(ns, u, &acl);
         const struct password_hash *password = u->password_at.from.len != 0 ? &u->password : NULL;
-        bool added = mqtt_users_add(table, dun_slice_str(u->name), password, dun_buf_view(&acl),
-                                    u->is_disabled);
+        bool added = mqtt_users_add(table, dun_slice_str(u->name), password, u->is_disabled);
         DUN_ASSERT(added);
     }
-    dun_buf_deinit(&acl);
+    if (ns->allow_subscribe_for_client) warn_idle_grants(c, SUBSCRIBE);
+    if (ns->allow_publish_for_client) warn_idle_grants(c, PUBLISH);
     config_users_deinit(users);
     users->table = table;
 }

@@ -58,17 +58,28 @@ static const char *configure(struct config *out, const char *yaml, char *const *
 static enum mqtt_user_verdict verdict_of(const struct mqtt_users *users, const char *name,
                                          const char *password)
 {
-    struct dun_slice acl;
-    return mqtt_users_check(users, dun_slice_str(name), dun_slice_str(password), &acl);
+    return mqtt_users_check(users, dun_slice_str(name), dun_slice_str(password));
 }
 
-static void expect_login(const char *name, const char *password, const char *json)
+static bool list_grant(void *out, struct dun_slice filter)
+{
+    dun_buf_printf(out, "%.*s;", (int)filter.len, (const char *)filter.data);
+    return false;
+}
+
+/* @grants: the filters that the client "id" may read, a |, and those that it may write. */
+static void expect_login(const char *name, const char *password, const char *grants)
 {
     const struct mqtt_users *users = config_mqtt(&c).users;
-    struct dun_slice acl = {0};
-    assert_int_equal(mqtt_users_check(users, dun_slice_str(name), dun_slice_str(password), &acl),
-                     MQTT_USER_GRANTED);
-    if (!dun_slice_is(acl, json)) fail_msg("%s: %.*s", name, (int)acl.len, (const char *)acl.data);
+    struct mqtt_acl_question q = {.user = dun_slice_str(name), .client = dun_slice_str("id")};
+    struct dun_buf found = {0};
+    for (q.access = MQTT_READ; q.access <= MQTT_WRITE; q.access++) {
+        assert_false(mqtt_acl_find_grant(mqtt_users_rules(users).listed, &q, list_grant, &found));
+        dun_buf_byte(&found, q.access == MQTT_READ ? '|' : 0);
+    }
+    assert_string_equal((const char *)found.data, grants);
+    dun_buf_deinit(&found);
+    assert_int_equal(verdict_of(users, name, password), MQTT_USER_GRANTED);
     assert_int_equal(verdict_of(users, name, "other"), MQTT_USER_WRONG_PASSWORD);
 }
 
@@ -190,7 +201,11 @@ static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
         {USERS("a: {password: '" HASH "'}, b: {password: '" HASH "'}"), "looks like a hash"},
         {USERS("a: {password_file: hashes}"), "mqtt.users.a: this password looks like a hash"},
         {TREE("allow_publish_for_client: true") "mqtt: {namespace: '@m', acl_file: word}",
-         "also allows what"}};
+         "also allows what"},
+        {TREE("allow_publish_for_client: true") "mqtt: {namespace: '@m', users: {"
+                                                "a: {password: x, acl: {publish: [a]}}, "
+                                                "b: {password: x, acl: {publish: [b]}}}}",
+         "acl.publish restricts nothing"}};
     (void)state;
     write_file("users", "{}\n");
     write_file("plain", "\xef\xbb\xbf# nobody\r\n");
@@ -235,14 +250,13 @@ static void users_come_from_every_source_and_are_not_printed(void **state)
                             "filed: {password_file: word}, hashed: {password_hash: '" HASH "'}, "
                             "old: {acl: {subscribe: [a]}}, late: {password: other}}");
     assert_string_equal(configure(&c, yaml, variables), "");
-    expect_login("Ann B.acl", "hunter2",
-                 "{\"subscribe\":[\"@m:#\",\"@m:/\\\"\"],\"publish\":[\"@m:{user}/{client}/+\"]}");
-    expect_login("filed", "hunter2", "");
-    expect_login("hashed", "hunter2", "");
-    expect_login("old", "hunter2", "{\"subscribe\":[\"@m:a\"]}");
-    expect_login("late", "hunter2", "{\"publish\":[\"@m:a\",\"@m:b\"]}");
-    expect_login("one", "hunter2", "");
-    expect_login("two", "hunter2", "{\"publish\":[\"@m:x\"]}");
+    expect_login("Ann B.acl", "hunter2", "#;/\";|Ann B.acl/id/+;");
+    expect_login("filed", "hunter2", "|");
+    expect_login("hashed", "hunter2", "|");
+    expect_login("old", "hunter2", "a;|");
+    expect_login("late", "hunter2", "|a;b;");
+    expect_login("one", "hunter2", "|");
+    expect_login("two", "hunter2", "|x;");
     assert_int_equal(verdict_of(c.mqtt.users.table, "One", "hunter2"), MQTT_USER_UNKNOWN);
     assert_int_equal(verdict_of(NULL, "one", "hunter2"), MQTT_USER_UNKNOWN);
     config_print(&c, &printed);
@@ -269,7 +283,7 @@ static void a_fleet_exceeds_the_limits_of_the_main_file(void **state)
     assert_int_equal(mqtt_users_count(c.mqtt.users.table), count);
     for (uint32_t i = 0; i < count; i++) {
         (void)snprintf(name, sizeof name, "d%u", i);
-        (void)snprintf(acl, sizeof acl, "{\"publish\":[\"@m:d%u\"]}", i);
+        (void)snprintf(acl, sizeof acl, "|d%u;", i);
         expect_login(name, name, acl);
     }
     config_deinit(&c);

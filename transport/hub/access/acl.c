@@ -195,25 +195,6 @@ static bool expand(struct dun_slice entry, struct dun_slice user, struct dun_sli
     return true;
 }
 
-void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice device,
-                struct dun_buf *out)
-{
-    struct dun_buf scratch = {0}, name = {0};
-    struct json_obj o = json_obj_begin(out);
-    for (enum rights_right right = RIGHTS_SUBSCRIBE; right <= RIGHTS_PUBLISH; right++) {
-        struct json_iter it;
-        if (!open_list(acl, right, &it)) continue;
-        struct json_arr list =
-            json_obj_array(&o, right == RIGHTS_PUBLISH ? "publish" : "subscribe");
-        for (struct dun_slice entry; next_entry(&it, &scratch, &entry); name.len = 0)
-            if (expand(entry, user, device, &name)) json_arr_text(&list, dun_buf_view(&name));
-        json_arr_end(&list);
-    }
-    json_obj_end(&o);
-    dun_buf_deinit(&scratch);
-    dun_buf_deinit(&name);
-}
-
 bool acl_namespace_grants_to(const struct hub_namespace *ns, enum rights_right right,
                              struct dun_slice user, struct dun_slice device,
                              struct dun_slice channel)

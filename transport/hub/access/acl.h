@@ -41,8 +41,5 @@ bool acl_fills_one_level(struct dun_slice name);
 bool acl_find_entry(const struct hub_namespace *ns, struct dun_slice acl, struct dun_slice user,
                     struct dun_slice device, bool (*visit)(void *ctx, struct dun_slice entry),
                     void *ctx);
-/* Appends @acl with both placeholders filled in. It leaves out the entries in which one cannot be. */
-void acl_expand(struct dun_slice acl, struct dun_slice user, struct dun_slice device,
-                struct dun_buf *out);
 
 #endif

@@ -147,6 +147,11 @@ bool mqtt_acl_has_denials(const struct mqtt_acl *acl)
     return acl != NULL && acl->has_denials;
 }
 
+bool mqtt_acl_has_user(const struct mqtt_acl *acl, struct dun_slice name)
+{
+    return acl != NULL && find_user(acl, name) != NULL;
+}
+
 bool mqtt_acl_equal(const struct mqtt_acl *a, const struct mqtt_acl *b)
 {
     if (a == NULL || b == NULL) return mqtt_acl_is_empty(a) && mqtt_acl_is_empty(b);
@@ -221,6 +226,31 @@ enum mqtt_acl_verdict mqtt_acl_decide(const struct mqtt_acl *acl, const struct m
     bool is_suspect =
         verdict == MQTT_ACL_GRANTS && (has_wildcard(q->user) || has_wildcard(q->client));
     return is_suspect ? MQTT_ACL_SILENT : verdict;
+}
+
+/* Returns false if @rule grants this client nothing. */
+static bool fill_in(struct dun_slice rule, const struct mqtt_acl_question *q, struct dun_buf *out)
+{
+    for (const uint8_t *at = rule.data; at < rule.data + rule.len; at++) {
+        struct dun_slice name = *at == USER_MARK ? q->user : q->client;
+        if (*at >= USER_MARK && !acl_fills_one_level(name)) return false;
+        dun_buf_slice(out, *at >= USER_MARK ? name : dun_slice(at, 1));
+    }
+    return true;
+}
+
+bool mqtt_acl_find_grant(const struct mqtt_acl *acl, const struct mqtt_acl_question *q,
+                         bool (*visit)(void *ctx, struct dun_slice filter), void *ctx)
+{
+    if (acl == NULL) return false;
+    struct dun_slice rules = rules_of(acl, q->user), rule;
+    struct dun_buf filter = {0};
+    bool found = false;
+    for (uint8_t access; !found && next_rule(&rules, &access, &rule); filter.len = 0)
+        found = (access & q->access) != 0 && fill_in(rule, q, &filter) &&
+                visit(ctx, dun_buf_view(&filter));
+    dun_buf_deinit(&filter);
+    return found;
 }
 
 /* ---- rules that differ between the clients of a user ---- */

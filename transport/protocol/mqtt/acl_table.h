@@ -31,6 +31,7 @@ void mqtt_acl_destroy(struct mqtt_acl *acl);
 const char *mqtt_acl_add(struct mqtt_acl *acl, const struct mqtt_acl_rule *rule);
 bool mqtt_acl_is_empty(const struct mqtt_acl *acl);
 bool mqtt_acl_has_denials(const struct mqtt_acl *acl);
+bool mqtt_acl_has_user(const struct mqtt_acl *acl, struct dun_slice name);
 bool mqtt_acl_equal(const struct mqtt_acl *a, const struct mqtt_acl *b);
 
 struct mqtt_acl_question {
@@ -44,6 +45,10 @@ enum mqtt_acl_verdict { MQTT_ACL_SILENT, MQTT_ACL_GRANTS, MQTT_ACL_DENIES };
 /* A rule counts only if it covers the whole filter. */
 enum mqtt_acl_verdict mqtt_acl_decide(const struct mqtt_acl *acl,
                                       const struct mqtt_acl_question *q);
+/* Calls @visit with each of the user's own grants of q->access, with the names in place of its placeholders.
+ * Returns true as soon as a call does. */
+bool mqtt_acl_find_grant(const struct mqtt_acl *acl, const struct mqtt_acl_question *q,
+                         bool (*visit)(void *ctx, struct dun_slice filter), void *ctx);
 /* Returns true if a rule with q->access may apply to a topic of the filter for one client id of the user, but
  * not for another. */
 bool mqtt_acl_depends_on_client(const struct mqtt_acl *acl, const struct mqtt_acl_question *q);

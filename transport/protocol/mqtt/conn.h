@@ -74,8 +74,8 @@ struct mqtt_conn {
     uint32_t packet_max;
     struct identity who;
     struct session *session;
-    struct dun_map_node node; /* in the worker's `conns`; its hash is the connection's id */
-    struct dun_blob *client, *acl;
+    struct dun_map_node node;      /* in the worker's `conns`; its hash is the connection's id */
+    struct dun_blob *client, *acl; /* `acl` is that of its token or of the backend */
     struct dun_blob *will_channel; /* NULL: it has no will */
     struct mqtt_work *work;        /* may be NULL */
     struct dun_list subs;

@@ -156,8 +156,7 @@ static enum mqtt_user_verdict check_password(struct mqtt_conn *c, const struct m
     if (!mqtt_login_is_hashing(c)) session_charge(c->session, WORK_TOKEN);
     claims->sub = p->user;
     if (hash == NULL || !password_hash_is_slow(hash) || h->ops.check_password == NULL)
-        return mqtt_users_check(users, p->user, p->password, &claims->acl);
-    claims->acl = mqtt_users_acl(users, p->user);
+        return mqtt_users_check(users, p->user, p->password);
     return check_slow_hash(c, hash, p->password);
 }
 
@@ -176,11 +175,9 @@ static enum login_result decide(struct mqtt_conn *c, const struct mqtt_connect *
     return r == LOGIN_TOKEN_INVALID && has_backend ? LOGIN_WAIT : r;
 }
 
-/* @listed: the ACL is from mqtt.users, so it may have placeholders. Returns false after a refusal. */
+/* @listed: the client has the rules of mqtt.users. Returns false after a refusal. */
 static bool take_grant(struct mqtt_conn *c, const struct login_grant *grant, bool listed)
 {
-    struct dun_buf expanded = {0};
-    struct dun_slice acl = grant->claims.acl;
     identity_grant(&c->who, grant);
     if (rules_login_refuses_disabled(
             mqtt_users_is_disabled(c->session->hub->options->mqtt.users, grant->claims.sub))) {
@@ -189,12 +186,7 @@ static bool take_grant(struct mqtt_conn *c, const struct login_grant *grant, boo
         return false;
     }
     c->is_listed = listed;
-    if (listed && acl.len != 0) {
-        acl_expand(acl, grant->claims.sub, dun_blob_text(c->client), &expanded);
-        acl = dun_buf_view(&expanded);
-    }
-    dun_blob_set(&c->acl, acl);
-    dun_buf_deinit(&expanded);
+    dun_blob_set(&c->acl, grant->claims.acl);
     return true;
 }
 
@@ -232,7 +224,7 @@ static bool log_in_by_certificate(struct mqtt_conn *c, const struct mqtt_connect
                "the certificate has no common name or DNS name that can be a user name");
         return false;
     }
-    struct jwt_claims claims = {.sub = name, .acl = mqtt_users_acl(h->options->mqtt.users, name)};
+    struct jwt_claims claims = {.sub = name};
     struct login_grant grant;
     enum login_result r = login_check_peer(h);
     if (r == LOGIN_GRANTED)

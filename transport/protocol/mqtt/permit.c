@@ -40,12 +40,6 @@ static enum mqtt_acl_verdict ask_rules(const struct mqtt_conn *c, struct dun_sli
     return listed == MQTT_ACL_GRANTS && c->is_listed ? listed : MQTT_ACL_SILENT;
 }
 
-/* A listed user's c->acl is left out, because it dates from the login. */
-static struct dun_slice own_acl(const struct mqtt_conn *c)
-{
-    return dun_blob_text(c->is_listed ? NULL : c->acl);
-}
-
 static bool hub_allows(const struct mqtt_conn *c, struct dun_slice channel, enum rights_right right,
                        bool is_subscribed)
 {
@@ -53,7 +47,7 @@ static bool hub_allows(const struct mqtt_conn *c, struct dun_slice channel, enum
                                      .channel = channel,
                                      .user = dun_blob_text(c->who.user),
                                      .device = dun_blob_text(c->client),
-                                     .acl = own_acl(c)};
+                                     .acl = dun_blob_text(c->acl)};
     return access_allows(c->session->hub, &q, is_subscribed);
 }
 
@@ -117,35 +111,35 @@ struct wide_filter {
     struct dun_buf overlap;
 };
 
-/* A denial may cover all that the filter and the grant @entry have in common. */
-static bool opens_part(void *ctx, struct dun_slice entry)
+/* A denial may cover all that the filter and the @grant have in common. */
+static bool opens_part(void *ctx, struct dun_slice grant)
 {
     struct wide_filter *w = ctx;
-    size_t at = w->root.len;
-    if (pattern_root_len(entry) != at || memcmp(entry.data, w->root.data, at) != 0 ||
-        pattern_kind_of(entry) > PATTERN_VALID)
-        return false;
     w->overlap.len = 0;
     dun_buf_slice(&w->overlap, w->root);
-    return write_overlap(dun_slice(entry.data + at, entry.len - at), w->filter, &w->overlap) &&
-           w->overlap.len <= DUN_CHANNEL_MAX && may_read(w->conn, dun_buf_view(&w->overlap));
+    return write_overlap(grant, w->filter, &w->overlap) && w->overlap.len <= DUN_CHANNEL_MAX &&
+           may_read(w->conn, dun_buf_view(&w->overlap));
+}
+
+/* The same for an @entry that begins with its namespace. */
+static bool entry_opens_part(void *ctx, struct dun_slice entry)
+{
+    const struct wide_filter *w = ctx;
+    size_t at = w->root.len;
+    return pattern_root_len(entry) == at && memcmp(entry.data, w->root.data, at) == 0 &&
+           pattern_kind_of(entry) <= PATTERN_VALID &&
+           opens_part(ctx, dun_slice(entry.data + at, entry.len - at));
 }
 
 static bool may_read_part(const struct mqtt_conn *c, struct dun_slice channel)
 {
-    const struct hub *h = c->session->hub;
-    struct dun_slice user = dun_blob_text(c->who.user), client = dun_blob_text(c->client);
-    struct wide_filter w = {.conn = c,
-                            .root = dun_slice(channel.data, pattern_root_len(channel)),
-                            .filter = question_of(c, channel, MQTT_READ).filter};
-    struct dun_buf listed = {0};
-    if (c->is_listed)
-        acl_expand(mqtt_users_acl(h->options->mqtt.users, user), user, client, &listed);
+    const struct mqtt_acl_question q = question_of(c, channel, MQTT_READ);
+    struct wide_filter w = {
+        .conn = c, .root = dun_slice(channel.data, pattern_root_len(channel)), .filter = q.filter};
     session_charge(c->session, (size_t)HUB_PATTERNS_MAX * WORK_COMMAND);
-    bool found =
-        acl_find_entry(hub_ns(h, channel), c->is_listed ? dun_buf_view(&listed) : own_acl(c), user,
-                       client, opens_part, &w);
-    dun_buf_deinit(&listed);
+    bool found = (c->is_listed && mqtt_acl_find_grant(rules_of(c).listed, &q, opens_part, &w)) ||
+                 acl_find_entry(hub_ns(c->session->hub, channel), dun_blob_text(c->acl), q.user,
+                                q.client, entry_opens_part, &w);
     dun_buf_deinit(&w.overlap);
     return found;
 }
@@ -161,10 +155,10 @@ enum access_ruling mqtt_permit_subscribe(const struct mqtt_conn *c, struct dun_s
 
 static bool has_rules(const struct mqtt_conn *c)
 {
-    const struct mqtt_users *users = c->session->hub->options->mqtt.users;
     const struct mqtt_rules rules = rules_of(c);
-    return rules.file != NULL || mqtt_acl_has_denials(rules.listed) || own_acl(c).len != 0 ||
-           (c->is_listed && mqtt_users_acl(users, dun_blob_text(c->who.user)).len != 0);
+    return rules.file != NULL || mqtt_acl_has_denials(rules.listed) ||
+           dun_blob_text(c->acl).len != 0 ||
+           (c->is_listed && mqtt_acl_has_user(rules.listed, dun_blob_text(c->who.user)));
 }
 
 struct mqtt_problem mqtt_permit_refusal(const struct mqtt_conn *c, enum mqtt_act act)
@@ -218,6 +212,6 @@ bool mqtt_permit_shares(const struct mqtt_conn *c, struct dun_slice channel)
     if (rules_name_client(c, channel, MQTT_DENY)) return false;
     if (may_read(c, channel)) return true;
     /* Another member's token may have any other `acl`. */
-    return own_acl(c).len == 0 && !rules_name_client(c, channel, MQTT_READ) &&
+    return dun_blob_text(c->acl).len == 0 && !rules_name_client(c, channel, MQTT_READ) &&
            !namespace_names_client(c, channel);
 }

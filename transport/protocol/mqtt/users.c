@@ -11,8 +11,8 @@ struct user {
     struct dun_map_node node;
     struct password_hash password;
     bool has_password, is_disabled;
-    size_t name_len, acl_len;
-    uint8_t text[]; /* the name, and then the ACL */
+    size_t name_len;
+    uint8_t name[];
 };
 
 struct mqtt_users {
@@ -23,12 +23,7 @@ struct mqtt_users {
 
 static struct dun_slice name_of(const struct user *u)
 {
-    return dun_slice(u->text, u->name_len);
-}
-
-static struct dun_slice acl_of(const struct user *u)
-{
-    return dun_slice(u->text + u->name_len, u->acl_len);
+    return dun_slice(u->name, u->name_len);
 }
 
 static bool has_name(const struct dun_map_node *node, const void *name)
@@ -52,17 +47,14 @@ struct mqtt_users *mqtt_users_create(void)
 }
 
 bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
-                    const struct password_hash *password, struct dun_slice acl, bool is_disabled)
+                    const struct password_hash *password, bool is_disabled)
 {
     if (name.len == 0 || find_user(users, name) != NULL) return false;
-    struct user *u = dun_malloc(sizeof *u + name.len + acl.len);
-    *u = (struct user){.has_password = password != NULL,
-                       .name_len = name.len,
-                       .is_disabled = is_disabled,
-                       .acl_len = acl.len};
+    struct user *u = dun_malloc(sizeof *u + name.len);
+    *u = (struct user){
+        .has_password = password != NULL, .name_len = name.len, .is_disabled = is_disabled};
     if (password != NULL) u->password = *password;
-    memcpy(u->text, name.data, name.len);
-    if (acl.len != 0) memcpy(u->text + name.len, acl.data, acl.len);
+    memcpy(u->name, name.data, name.len);
     dun_map_insert(&users->by_name, &u->node, mqtt_users_hash(name));
     return true;
 }
@@ -117,8 +109,8 @@ bool mqtt_users_equal(const struct mqtt_users *a, const struct mqtt_users *b)
     if (a == NULL) return true;
     DUN_MAP_EACH (u, &a->by_name, struct user, node) {
         const struct user *other = find_user(b, name_of(u));
-        if (other == NULL || !dun_slice_eq(acl_of(u), acl_of(other)) ||
-            u->has_password != other->has_password || u->is_disabled != other->is_disabled ||
+        if (other == NULL || u->has_password != other->has_password ||
+            u->is_disabled != other->is_disabled ||
             memcmp(&u->password, &other->password, sizeof u->password) != 0)
             return false;
     }
@@ -151,18 +143,10 @@ uint32_t mqtt_users_password_mark(const struct mqtt_users *users, struct dun_sli
 }
 
 enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,
-                                        struct dun_slice password, struct dun_slice *acl)
+                                        struct dun_slice password)
 {
     const struct user *u = find_user(users, name);
     if (u == NULL) return MQTT_USER_UNKNOWN;
-    if (!u->has_password || !password_hash_matches(&u->password, password))
-        return MQTT_USER_WRONG_PASSWORD;
-    *acl = acl_of(u);
-    return MQTT_USER_GRANTED;
-}
-
-struct dun_slice mqtt_users_acl(const struct mqtt_users *users, struct dun_slice name)
-{
-    const struct user *u = find_user(users, name);
-    return u == NULL ? dun_slice("", 0) : acl_of(u);
+    bool is_right = u->has_password && password_hash_matches(&u->password, password);
+    return is_right ? MQTT_USER_GRANTED : MQTT_USER_WRONG_PASSWORD;
 }

@@ -16,9 +16,9 @@ struct mqtt_users *mqtt_users_create(void); /* with one reference */
 /* Copies its arguments. Returns false if @name is empty, or is in the table already. A user whose
  * @password is NULL can log in only with a certificate. */
 bool mqtt_users_add(struct mqtt_users *users, struct dun_slice name,
-                    const struct password_hash *password, struct dun_slice acl, bool is_disabled);
+                    const struct password_hash *password, bool is_disabled);
 struct mqtt_rules {
-    struct mqtt_acl *listed; /* the users' `acl`, with its denials, which its JSON lacks */
+    struct mqtt_acl *listed; /* the users' `acl` */
     struct mqtt_acl *file;   /* NULL: mqtt.acl_file is not set */
 };
 
@@ -45,11 +45,7 @@ enum mqtt_user_verdict {
     MQTT_USER_UNDECIDED /* only if another thread checks the password */
 };
 
-/* With MQTT_USER_GRANTED, *@acl is JSON in the form of a token's claim `acl`, or empty. It borrows from
- * @users, has full channel names, and may have the placeholders {user} and {client}. */
 enum mqtt_user_verdict mqtt_users_check(const struct mqtt_users *users, struct dun_slice name,
-                                        struct dun_slice password, struct dun_slice *acl);
-/* The ACL as above, for a user who needs no password. It is empty if the user is not listed. */
-struct dun_slice mqtt_users_acl(const struct mqtt_users *users, struct dun_slice name);
+                                        struct dun_slice password);
 
 #endif

@@ -700,7 +700,7 @@ static void a_disabled_user_is_refused(void **state)
     struct mqtt_users *users = mqtt_users_create();
     const struct password_hash password = password_hash_of(dun_slice_str("p"));
     (void)state;
-    assert_true(mqtt_users_add(users, dun_slice_str("u"), &password, dun_slice("", 0), true));
+    assert_true(mqtt_users_add(users, dun_slice_str("u"), &password, true));
     f->options.mqtt.users = users;
     (void)connect_lamp("10 ('MQTT' 04 c2 0000 'lamp' 'u' 'p')", "20 (00 05)");
 }
