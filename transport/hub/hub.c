@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/access/origins.h"
 #include "transport/hub/access/signers.h"
 #include "transport/hub/bus/relay.h"
 #include "transport/hub/conn/flow.h"
@@ -60,6 +61,7 @@ void hub_deinit(struct hub *h)
     dun_buf_deinit(&h->body);
     session_free_chunks(h);
     signers_deinit(h);
+    dun_free(h->origins);
     if (h->hooks.deinit != NULL) h->hooks.deinit(h);
 }
 
@@ -74,6 +76,7 @@ void hub_set_options(struct hub *h, const struct hub_options *options)
             sub_reload(sub);
     }
     signers_reload(h, options);
+    origins_reload(h, options);
     h->options = options;
     session_begin_review(h);
     (void)session_review_some(h);

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/access/origins.h"
 #include "transport/hub/bus/request.h"
 #include "transport/hub/conn/backend.h"
 #include "transport/hub/conn/flow.h"
@@ -238,6 +239,8 @@ bool session_review_some(struct hub *h)
             dun_list_remove(&s->in_wheel);
             wheel_insert(s);
             if (s->phase == SESSION_OPEN && s->proto->review != NULL) s->proto->review(s);
+            /* Another entry may admit the page, which only its next request can show. */
+            if (origins_is_withdrawn(h, s->origin)) session_close(s, HUB_CLOSE_MOVED);
         }
     }
     /* A session may have moved to a slot that was done, so only a pass without work is the last. */

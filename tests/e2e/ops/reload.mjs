@@ -84,8 +84,8 @@ const headers = { 'X-API-Key': KEY };
 const configOf = (namespaces, more) => JSON.stringify({ workers: 1, api: { key: KEY }, token: { hmac_secret: SECRET }, namespaces, ...more });
 
 /** Returns a connection that reads @channel. A poll needs a position, or it would end at once. */
-async function readerOf(peer, transport, channel, token) {
-  const reader = new Connection(peer, transport);
+async function readerOf(peer, transport, channel, token, ownHeaders) {
+  const reader = new Connection(peer, transport, ownHeaders);
   if (transport.kind === 'stream') {
     const { epoch, offset = 0 } = await call(peer, 'history', { channel: channel.replace('#', '1') }, { headers });
     assert.equal(await reader.listen(channel, token, transport.route === 'poll' ? { epoch, offset } : undefined), 200);
@@ -139,6 +139,25 @@ story('a withdrawn option or list ends what it had granted on every transport, a
   for (const raw of [byToken, byApi]) await until('a granted subscription goes on', 10_000, () => raw.pubs('room:1').length === 1);
   for (const { name, fate, reader } of readers) {
     assert.equal(reader.text.includes('"news"'), fate === 'stays', name);
+    reader.close();
+  }
+});
+
+story('a withdrawn origin ends the connections of its pages on every transport, and no others', async () => {
+  const namespaces = [{ name: '', history_size: 10, history_ttl: '600s', allow_subscribe_for_client: true }];
+  const allowing = (...origins) => configOf(namespaces, { client: { allowed_origins: origins } });
+  const [peer] = (await startCluster({ peers: 1, config: allowing('https://*.old.example', 'https://app.example') })).peers;
+  const token = jwt(SECRET, { sub: 'anna' });
+  const readersWith = (own) => Promise.all(TRANSPORTS.map((transport) => readerOf(peer, transport, 'room', token, own)));
+  const ending = await readersWith({ Origin: 'https://a.old.example' });
+  const staying = [...(await readersWith({ Origin: 'https://app.example' })), ...(await readersWith({}))];
+
+  await reload(peer, allowing('https://app.example', 'https://new.example'), / reloaded /);
+  for (const reader of ending) await until(`${JSON.stringify(reader.transport)} ends`, 10_000, () => reader.ended);
+  assert.equal(ending[0].closeCode, 3011);
+  await call(peer, 'publish', { channel: 'room', data: 'news' }, { headers });
+  for (const reader of staying) {
+    await until(`${JSON.stringify(reader.transport)} goes on`, 10_000, () => reader.text.includes('"news"'));
     reader.close();
   }
 });

@@ -147,13 +147,18 @@ static bool origin_matches(const char *pattern, struct dun_slice origin)
     return pattern[strspn(pattern, "*")] == '\0';
 }
 
-bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host)
+uint32_t rights_find_origin(const struct hub_options *o, struct dun_slice origin)
 {
-    if (origin.len == 0) return true;
     for (uint32_t i = 0; i < o->origin_count; i++)
         if (strcmp(o->origins[i], "*") == 0 ||
             (origin.len <= ORIGIN_MAX && origin_matches(o->origins[i], origin)))
-            return true;
+            return i;
+    return o->origin_count;
+}
+
+bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host)
+{
+    if (origin.len == 0 || rights_find_origin(o, origin) < o->origin_count) return true;
     if (o->insecure) return insecure_origin_ok(origin, host);
     /* A page served by this very address. */
     return host.len > 0 && dun_slice_eq(authority_of(origin), host);

@@ -101,7 +101,8 @@ struct session {
     uint16_t waiting;       /* questions that wait for a barrier */
     uint16_t deferred;      /* commands that the feature behind the hooks will answer later */
     uint16_t sub_count;
-    uint8_t inputs; /* reads so far that completed a request or a frame, at most 255 */
+    uint16_t origin; /* of the page that it belongs to, or 0; see access/origins.h */
+    uint8_t inputs;  /* reads so far that completed a request or a frame, at most 255 */
     uint8_t phase;
     uint8_t refused_tokens;
     uint8_t signer;         /* of its latest connection token; see access/signers.h */
