@@ -8,14 +8,14 @@
 
 enum { QUIET_MS = 10000 };
 
-static void say_failure(struct backends *b, const char *url, const char *why)
+static void say_failure(struct backends *b, const char *url, const char *why, bool has_answered)
 {
     uint64_t now_ms = b->conns->hub->now_ms;
     if (!dun_log_due(&b->failure_log, now_ms, QUIET_MS)) return;
-    dun_log(b->log, DUN_LOG_WARN,
-            "backend_failed url=%s why=\"%s\" remedy=\"see the backend's own log; if it is merely "
-            "slow, raise backend.timeout or backend.connections\"",
-            url, why);
+    dun_log(b->log, DUN_LOG_WARN, "backend_failed url=%s why=\"%s\" remedy=\"%s\"", url, why,
+            has_answered ? "correct the body of the backend's response"
+                         : "see the backend's own log; if it is merely slow, raise "
+                           "backend.timeout or backend.connections");
 }
 
 /* Calls and events grant nothing, so backend.accept_2xx does not apply to them. */
@@ -41,7 +41,7 @@ static void on_answer(void *ctx, void *tag, const struct client_http_result *r)
     const char *wrong = backend_answered(tag, e, r->body);
     snprintf(status, sizeof status, "its HTTP status is %d%s", r->status, status_advice(r->status));
     if (!good) wrong = r->e == DUN_OK ? status : r->why;
-    if (wrong != NULL) say_failure(b, r->url, wrong);
+    if (wrong != NULL) say_failure(b, r->url, wrong, good);
 }
 
 static void *post(void *ctx, enum backend_kind kind, struct dun_slice headers,
