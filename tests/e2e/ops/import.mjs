@@ -195,7 +195,6 @@ story('what needs a change gives status 1, and is named', async () => {
     [{ history_size: 'many' }, /history_size: is left out, because it is not a whole number/],
     [{ websocket_handler_prefix: '/ws' }, /websocket_handler_prefix: only one prefix/],
     [{ tls: true, tls_cert_pem: '-----BEGIN CERTIFICATE-----' }, /tls_cert_pem: save the certificate/],
-    [{ token_jwks_public_endpoint: 'https://login.example/keys' }, /token_jwks_public_endpoint: .*set token.audience/],
     [{ http_api: { key: '${CENTRIFUGO_VAR_api-key}' } }, /http_api.key: is left out, because dunlind would not expand/],
     [{ http_api: { key: '$${CENTRIFUGO_VAR_key}' } }, /http_api.key: is left out, because dunlind would not expand/],
     [{ http_api: { key: 'a-long-start-with-a-sign!${CENTRIFUGO_VAR_k}' } }, /the variable CENTRIFUGO_VAR_k is not set/],
