@@ -416,12 +416,13 @@ static void check_denied_name(struct config *c, const struct user_draft *u)
 static void warn_idle_grants(struct config *c, enum field right)
 {
     const struct user_draft *u = c->mqtt.users.first;
-    while (u != NULL && u->acl[right].entries.len == 0)
+    while (u != NULL && u->acl[right].at.from.len == 0)
         u = u->next;
     if (u == NULL) return;
     config_warn(c, &u->acl[right].at,
-                CONFIG_USERS_KEY ".%s.acl.%s restricts nothing, because allow_%s_for_client admits "
-                                 "every user and a list only adds rights; remove one of the two",
+                CONFIG_USERS_KEY
+                ".%s.acl.%s restricts nothing, like any other user's, because allow_%s_for_client "
+                "admits every user; turn that off if the lists are meant as limits",
                 u->name, rights[right], rights[right]);
 }
 

@@ -203,9 +203,9 @@ static void a_likely_mistake_gets_one_warning_without_the_hash(void **state)
         {TREE("allow_publish_for_client: true") "mqtt: {namespace: '@m', acl_file: word}",
          "also allows what"},
         {TREE("allow_publish_for_client: true") "mqtt: {namespace: '@m', users: {"
-                                                "a: {password: x, acl: {publish: [a]}}, "
+                                                "a: {password: x, acl: {publish: []}}, "
                                                 "b: {password: x, acl: {publish: [b]}}}}",
-         "acl.publish restricts nothing"}};
+         "a.acl.publish restricts nothing"}};
     (void)state;
     write_file("users", "{}\n");
     write_file("plain", "\xef\xbb\xbf# nobody\r\n");
