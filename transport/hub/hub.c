@@ -61,7 +61,7 @@ void hub_deinit(struct hub *h)
     dun_buf_deinit(&h->body);
     session_free_chunks(h);
     signers_deinit(h);
-    dun_free(h->origins);
+    origins_deinit(h);
     if (h->hooks.deinit != NULL) h->hooks.deinit(h);
 }
 

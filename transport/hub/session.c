@@ -239,8 +239,8 @@ bool session_review_some(struct hub *h)
             dun_list_remove(&s->in_wheel);
             wheel_insert(s);
             if (s->phase == SESSION_OPEN && s->proto->review != NULL) s->proto->review(s);
-            /* Another entry may admit the page, which only its next request can show. */
-            if (origins_is_withdrawn(h, s->origin)) session_close(s, HUB_CLOSE_MOVED);
+            /* The page may reconnect, so that it is back by itself after a typo in the list. */
+            if (origins_is_withdrawn(s)) session_close(s, HUB_CLOSE_MOVED);
         }
     }
     /* A session may have moved to a slot that was done, so only a pass without work is the last. */

@@ -93,16 +93,10 @@ static bool is_from_other_page(const struct http_request *req)
            !http_same(site, "none");
 }
 
-static void judge_page(struct session *s, struct dun_slice origin, struct dun_slice host)
-{
-    http_of(s)->foreign = !rights_origin_ok(s->hub->options, origin, host);
-    s->origin = origin.len == 0 ? 0 : origins_number(s->hub, origin);
-}
-
 static void allow_origin(struct session *s, struct dun_slice origin, struct dun_slice host)
 {
     struct dun_buf *b = &http_of(s)->cors;
-    judge_page(s, origin, host);
+    http_of(s)->foreign = !origins_admit(s, origin, host);
     if (http_of(s)->foreign) return;
     dun_buf_str(b, "Access-Control-Allow-Origin: ");
     dun_buf_slice(b, origin);
@@ -115,7 +109,8 @@ static void note_origin(struct session *s, const struct http_request *req)
     http_of(s)->cors.len = 0;
     if (!http_find(&req->headers, "Origin", &origin) || origin.len == 0) {
         /* "null" is the origin of an unknown page. */
-        judge_page(s, dun_slice_str(is_from_other_page(req) ? "null" : ""), host);
+        http_of(s)->foreign =
+            !origins_admit(s, dun_slice_str(is_from_other_page(req) ? "null" : ""), host);
         return;
     }
     http_find(&req->headers, "Host", &host);

@@ -62,14 +62,14 @@ export class MqttClient {
 
   /** Opens a connection, and sends nothing yet. With @acks, the client acknowledges the messages that it gets.
    *  With @onMessage, they go to that function instead of the inbox. @socketOptions are for connect() of
-   *  node:net or node:tls. */
+   *  node:net or node:tls, or for the WebSocket. */
   constructor(peer, { version = 5, over = 'tcp', acks = true, onMessage, socketOptions } = {}) {
     Object.assign(this, { peer, version, over, acks, onMessage });
     const parser = mqttPacket.parser({ protocolVersion: version });
     parser.on('packet', (packet) => this.#receive(packet));
     parser.on('error', (error) => this.#fail(error));
     if (over === 'ws') {
-      this.socket = new WebSocket(mqttUrl(peer, over), 'mqtt', { perMessageDeflate: false });
+      this.socket = new WebSocket(mqttUrl(peer, over), 'mqtt', { perMessageDeflate: false, ...socketOptions });
       this.socket.on('message', (bytes, binary) => (binary ? parser.parse(bytes) : this.#fail(new Error('a text frame'))));
     } else {
       const port = over === 'tls' ? peer.ports.mqtts : peer.ports.mqtt;

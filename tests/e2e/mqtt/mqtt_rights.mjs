@@ -9,6 +9,7 @@ import { channelOf, mqttClient, mqttSocket, startMqtt } from '../lib/mqtt.mjs';
 import { textsUntilNow } from '../lib/mqtt_statements.mjs';
 import { scratchDir, story } from '../lib/peers.mjs';
 import { jwt } from '../lib/raw.mjs';
+import { reload } from '../lib/reload.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
 import { until } from '../lib/wait.mjs';
 
@@ -218,6 +219,26 @@ story('a reload closes only the client whose will it forbids, and drops that wil
   await office.subscribe('wills/#');
   const [lost, kept] = await Promise.all(['lost', 'kept'].map((name) => as(peer, 'ann', { will: { topic: `wills/${name}`, payload: name } })));
   site.write(usersWith('wills/kept'));
+  assert.deepEqual((await lost.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
+  await kept.disconnect({ reasonCode: WITH_WILL });
+  assert.deepEqual(await textsUntilNow(office, office, 'wills/end'), ['kept']);
+});
+
+story('a reload that withdraws an origin closes its pages, and drops their wills', async () => {
+  const client = { allowed_origins: ['https://*.example'] };
+  const config = { client, mqtt: { users: { admin: ADMIN } } };
+  const cluster = await startMqtt({ peers: 1, config });
+  const [peer] = cluster.peers;
+  const office = await as(peer, 'admin');
+  await office.subscribe('wills/#');
+  const [lost, kept] = await Promise.all(['lost', 'kept'].map(async (name) => {
+    const page = await mqttSocket(peer, { over: 'ws', socketOptions: { origin: `https://${name}.example` } });
+    const will = { topic: `wills/${name}`, payload: name };
+    assert.equal((await page.connect({ username: 'admin', password: ADMIN.password, will })).code, 0);
+    return page;
+  }));
+  client.allowed_origins = ['https://kept.example'];
+  await reload(peer, cluster.config, / reloaded /);
   assert.deepEqual((await lost.closed(WAIT_MS)).map((packet) => packet.reasonCode), [NOT_AUTHORIZED]);
   await kept.disconnect({ reasonCode: WITH_WILL });
   assert.deepEqual(await textsUntilNow(office, office, 'wills/end'), ['kept']);

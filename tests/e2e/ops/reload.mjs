@@ -146,7 +146,7 @@ story('a withdrawn option or list ends what it had granted on every transport, a
 story('a withdrawn origin ends the connections of its pages on every transport, and no others', async () => {
   const namespaces = [{ name: '', history_size: 10, history_ttl: '600s', allow_subscribe_for_client: true }];
   const allowing = (...origins) => configOf(namespaces, { client: { allowed_origins: origins } });
-  const [peer] = (await startCluster({ peers: 1, config: allowing('https://*.old.example', 'https://app.example') })).peers;
+  const [peer] = (await startCluster({ peers: 1, config: allowing('https://*.example') })).peers;
   const token = jwt(SECRET, { sub: 'anna' });
   const readersWith = (own) => Promise.all(TRANSPORTS.map((transport) => readerOf(peer, transport, 'room', token, own)));
   const ending = await readersWith({ Origin: 'https://a.old.example' });

@@ -4,41 +4,56 @@
 #include "base/alloc.h"
 #include "transport/hub/access/rights.h"
 
+enum { SLOTS = 1024, PROBES_MAX = 16, SHARED = SLOTS + 1 };
+
 struct origins {
-    uint16_t numbers[HUB_ORIGINS_MAX];
-    uint16_t last; /* the number that was given out last */
+    struct dun_blob *texts[SLOTS]; /* by number - 1, placed by hash */
+    bool withdraws_shared;
 };
 
-static uint16_t number_at(const struct hub *h, uint32_t index)
+static uint16_t number_of(struct hub *h, struct dun_slice origin)
 {
-    return h->origins == NULL ? (uint16_t)(index + 1) : h->origins->numbers[index];
+    uint64_t hash = hub_hash(h, origin);
+    if (h->origins == NULL) h->origins = dun_calloc(1, sizeof *h->origins);
+    for (uint64_t i = 0; i < PROBES_MAX && origin.len <= RIGHTS_ORIGIN_MAX; i++) {
+        uint64_t slot = (hash + i) % SLOTS;
+        struct dun_blob **text = &h->origins->texts[slot];
+        if (*text == NULL) dun_blob_set(text, origin);
+        if (dun_slice_eq(dun_blob_text(*text), origin)) return (uint16_t)(slot + 1);
+    }
+    h->origins->withdraws_shared &= h->sessions.is_reviewing;
+    return SHARED;
 }
 
-uint16_t origins_number(const struct hub *h, struct dun_slice origin)
+bool origins_admit(struct session *s, struct dun_slice origin, struct dun_slice host)
 {
-    uint32_t index = rights_find_origin(h->options, origin);
-    return index < h->options->origin_count ? number_at(h, index) : 0;
+    bool is_own = rights_origin_needs_no_entry(s->hub->options, origin, host);
+    bool is_listed = !is_own && rights_origin_is_listed(s->hub->options, origin);
+    s->origin = is_listed ? number_of(s->hub, origin) : 0;
+    return is_own || is_listed;
 }
 
-bool origins_is_withdrawn(const struct hub *h, uint16_t number)
+bool origins_is_withdrawn(const struct session *s)
 {
-    for (uint32_t i = 0; number != 0 && i < h->options->origin_count; i++)
-        if (number_at(h, i) == number) return false;
-    return number != 0;
+    const struct origins *all = s->hub->origins;
+    if (s->origin == 0) return false;
+    if (s->origin == SHARED) return all->withdraws_shared;
+    return !rights_origin_is_listed(s->hub->options, dun_blob_text(all->texts[s->origin - 1]));
 }
 
 void origins_reload(struct hub *h, const struct hub_options *next)
 {
-    const struct hub_options *o = h->options;
-    struct origins *all = dun_calloc(1, sizeof *all);
-    all->last = h->origins == NULL ? HUB_ORIGINS_MAX : h->origins->last;
-    for (uint32_t i = 0; i < next->origin_count; i++) {
-        uint32_t before = 0;
-        while (before < o->origin_count && strcmp(o->origins[before], next->origins[i]) != 0)
-            before++;
-        if (before == o->origin_count) all->last = (uint16_t)(all->last % UINT16_MAX + 1);
-        all->numbers[i] = before < o->origin_count ? number_at(h, before) : all->last;
-    }
+    if (h->origins == NULL) return;
+    h->origins->withdraws_shared &= h->sessions.is_reviewing;
+    /* Only a * matches a *, so a list that matches an entry's text admits all that the entry does. */
+    for (uint32_t i = 0; i < h->options->origin_count; i++)
+        if (!rights_origin_is_listed(next, dun_slice_str(h->options->origins[i])))
+            h->origins->withdraws_shared = true;
+}
+
+void origins_deinit(struct hub *h)
+{
+    for (size_t i = 0; h->origins != NULL && i < SLOTS; i++)
+        dun_blob_unref(h->origins->texts[i]);
     dun_free(h->origins);
-    h->origins = all;
 }

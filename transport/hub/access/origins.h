@@ -1,16 +1,18 @@
-/* transport/hub/access/origins.h: finds the connections whose entry of client.allowed_origins a reload has removed.
- * A session has no room for its page's origin, so it keeps the number of the entry that has admitted it. An entry
- * keeps its number for as long as it is in the list. */
+/* transport/hub/access/origins.h: finds the connections of pages that client.allowed_origins no longer admits.
+ * A session has no room for its page's origin, so it keeps that origin's number in a table of the hub.
+ * The origins for which the table has no room share one number, which the removal of any entry withdraws. */
 #ifndef DUN_TRANSPORT_HUB_ACCESS_ORIGINS_H
 #define DUN_TRANSPORT_HUB_ACCESS_ORIGINS_H
 
 #include "transport/hub/options.h"
-#include "transport/hub/state/hub_state.h"
+#include "transport/hub/state/session_state.h"
 
-/* Returns the number of the first entry that matches @origin, or 0 if none does. */
-uint16_t origins_number(const struct hub *h, struct dun_slice origin);
-bool origins_is_withdrawn(const struct hub *h, uint16_t number);
+/* Decides as rights_origin_ok(), and notes the origin in @s. */
+bool origins_admit(struct session *s, struct dun_slice origin, struct dun_slice host);
+bool origins_is_withdrawn(const struct session *s); /* only during the review of @s */
+
 /* Call this before h->options is replaced. */
 void origins_reload(struct hub *h, const struct hub_options *next);
+void origins_deinit(struct hub *h);
 
 #endif

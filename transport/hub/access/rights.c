@@ -7,8 +7,6 @@
 
 #include <ctype.h>
 
-enum { ORIGIN_MAX = 300 /* scheme, host name and port; bounds the work for a pattern */ };
-
 /* Channels that need a subscription token. Only their subscribers may publish or read there. */
 bool rights_is_private(const struct hub_namespace *ns, struct dun_slice channel)
 {
@@ -147,21 +145,27 @@ static bool origin_matches(const char *pattern, struct dun_slice origin)
     return pattern[strspn(pattern, "*")] == '\0';
 }
 
-uint32_t rights_find_origin(const struct hub_options *o, struct dun_slice origin)
+bool rights_origin_is_listed(const struct hub_options *o, struct dun_slice origin)
 {
     for (uint32_t i = 0; i < o->origin_count; i++)
         if (strcmp(o->origins[i], "*") == 0 ||
-            (origin.len <= ORIGIN_MAX && origin_matches(o->origins[i], origin)))
-            return i;
-    return o->origin_count;
+            (origin.len <= RIGHTS_ORIGIN_MAX && origin_matches(o->origins[i], origin)))
+            return true;
+    return false;
+}
+
+bool rights_origin_needs_no_entry(const struct hub_options *o, struct dun_slice origin,
+                                  struct dun_slice host)
+{
+    if (origin.len == 0) return true;
+    if (o->insecure) return insecure_origin_ok(origin, host);
+    /* A page served by this very address. */
+    return host.len > 0 && dun_slice_eq(authority_of(origin), host);
 }
 
 bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host)
 {
-    if (origin.len == 0 || rights_find_origin(o, origin) < o->origin_count) return true;
-    if (o->insecure) return insecure_origin_ok(origin, host);
-    /* A page served by this very address. */
-    return host.len > 0 && dun_slice_eq(authority_of(origin), host);
+    return rights_origin_needs_no_entry(o, origin, host) || rights_origin_is_listed(o, origin);
 }
 
 bool rights_equal_secret(struct dun_slice given, struct dun_slice want)

@@ -5,6 +5,8 @@
 
 #include "transport/hub/state/hub_state.h"
 
+enum { RIGHTS_ORIGIN_MAX = 300 /* scheme, host name and port; bounds the work for a pattern */ };
+
 struct rights_user {
     struct dun_slice user; /* "" = anonymous */
     bool insecure;
@@ -20,10 +22,12 @@ bool rights_is_closed(const struct hub_namespace *ns, struct dun_slice channel, 
 /* Can the backend grant a subscription that rights_may() does not? */
 bool rights_backend_decides(const struct hub_options *o, const struct hub_namespace *ns,
                             struct dun_slice channel);
-/* Returns the index of the first allowed origin that matches @origin, or their count. */
-uint32_t rights_find_origin(const struct hub_options *o, struct dun_slice origin);
 /* May a web page of @origin use this peer? @host: as the browser names this peer. */
 bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host);
+/* These are its two reasons. */
+bool rights_origin_is_listed(const struct hub_options *o, struct dun_slice origin);
+bool rights_origin_needs_no_entry(const struct hub_options *o, struct dun_slice origin,
+                                  struct dun_slice host);
 bool rights_equal_secret(struct dun_slice given, struct dun_slice want); /* constant time */
 
 #endif

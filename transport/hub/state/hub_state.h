@@ -309,7 +309,7 @@ struct hub {
 
     /* ---- access/ ---- */
     struct signers *signers; /* see signers.h; NULL until the first token or reload */
-    struct origins *origins; /* see origins.h; NULL until the first reload */
+    struct origins *origins; /* see origins.h; NULL until a listed origin is admitted */
 
     /* ---- cursor/ ---- */
     struct hub_channels channels;

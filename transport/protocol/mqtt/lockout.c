@@ -1,6 +1,7 @@
 /* transport/protocol/mqtt/lockout.c: see the header. */
 #include "transport/protocol/mqtt/lockout.h"
 
+#include "transport/hub/access/origins.h"
 #include "transport/protocol/mqtt/permit.h"
 #include "transport/protocol/mqtt/subs.h"
 #include "transport/protocol/mqtt/users.h"
@@ -17,6 +18,8 @@ static const char *why_locked_out(const struct mqtt_conn *c)
         return "the user has a new password";
     if (signers_is_withdrawn(h, c->session->signer))
         return "the token's key, issuer or audience is withdrawn";
+    if (origins_is_withdrawn(c->session))
+        return "client.allowed_origins no longer has the page's origin";
     /* The cluster publishes a will without this peer, and only the end of its connection can withdraw it. */
     if (c->will_channel != NULL &&
         mqtt_permit_publish(c, dun_blob_text(c->will_channel)) != ACCESS_ALLOWED)
