@@ -7,7 +7,7 @@ import { channelOf, mqttClient } from '../lib/mqtt.mjs';
 import { anyOf, Sender } from '../lib/mqtt_devices.mjs';
 import { range } from '../lib/mqtt_faults.mjs';
 import { story } from '../lib/peers.mjs';
-import { holderOf, routeMetric, SOON, startRoutes } from '../lib/routes.mjs';
+import { drained, holderOf, routeMetric, SOON, startRoutes } from '../lib/routes.mjs';
 import { sleep, until } from '../lib/wait.mjs';
 
 const kafka = await startKafka({ nodes: 3 });
@@ -25,9 +25,6 @@ function firstCopies(records) {
   }
   return values;
 }
-
-const drained = (peers, name) =>
-  until(`${name} has no lag`, 2 * SOON, async () => (await routeMetric(await holderOf(peers, name), name, 'lag')) === 0, { every: 200 });
 
 story('through kills and freezes, nothing acknowledged is lost and nothing is imported twice', async (t) => {
   const [faults, keys] = [pick(4, 8, 30), range(40).map((i) => `car${i}`)];
@@ -127,7 +124,7 @@ story('through kills and freezes, nothing acknowledged is lost and nothing is im
   for (const { topic, sent } of direct)
     assert.equal(new Set(positions.filter((r) => r.key === topic).map((r) => r.value)).size, sent, topic);
 
-  await drained(peers, 'online');
+  await drained(peers, 'online', 2 * SOON);
   const events = firstCopies(await kafka.consume(online)).get('$SYS/connections').map((text) => JSON.parse(text));
   for (const { id } of senders) {
     const own = events.filter((e) => e.client_id === id).map((e) => e.event);
@@ -154,7 +151,7 @@ story('while Kafka is stopped, devices notice nothing, and the export then deliv
   const stall = await until('the stall is reported', SOON, async () => (await peers[1].status()).health.findings.find((f) => f.code === 'route_stalled'));
   t.diagnostic(JSON.stringify(stall));
   await kafka.restart();
-  await drained(peers, 'outage');
+  await drained(peers, 'outage', 2 * SOON);
   // One answer with all records would take the tool minutes.
   const { partition, end } = (await kafka.describeTopic(topic)).partitions.find((p) => p.end > 0);
   const pages = [];
