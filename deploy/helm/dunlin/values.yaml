@@ -43,6 +43,7 @@ config:
       allow_subscribe_for_client: true
       history_size: 1000
       history_ttl: 300s
+      force_recovery: true
   # For MQTT, add the namespace {name: "@mqtt"} above, and the line below. The Service then has its ports too.
   # mqtt: {namespace: "@mqtt"}
 
