@@ -17,6 +17,8 @@ const INTERRUPTED = [69, 75]; // exit statuses: no server was reached; the outco
 const timeoutS = (run) => TIMEOUT_S + Math.ceil(run.copyMs / 1000);
 const names = (peers) => peers.map((peer) => peer.name).join();
 const without = (peers, gone) => peers.filter((peer) => !gone.includes(peer));
+/** An edge has no data directory, so it takes a seat only if that is allowed. */
+const consentFor = (run, heirs) => (heirs.some((heir) => run.edges.includes(heir)) ? ['--allow-weaker-storage'] : []);
 
 function tool(run, words) {
   const servers = run.peers.filter((peer) => peer.child !== undefined).map((peer) => peer.admin);
@@ -48,7 +50,7 @@ async function change(run, words, voters, options) {
 }
 
 const replace = (run, old, heir, options) =>
-  change(run, ['replace', old.name, heir.name], [...without(run.peers, [old]), heir], options);
+  change(run, ['replace', old.name, heir.name, ...consentFor(run, [heir])], [...without(run.peers, [old]), heir], options);
 
 const reinstate = (run, founder, standIn) => change(run, ['replace', standIn.name, founder.name], run.peers);
 
@@ -56,7 +58,7 @@ const reinstate = (run, founder, standIn) => change(run, ['replace', standIn.nam
 async function replaceDuring(run, old, heir, fault) {
   const faulty = sleep(run.chance.range(...HITS_MS)).then(fault);
   // Neither may still be running when the round ends, even if the other has failed.
-  const outcomes = await Promise.allSettled([command(run, ['replace', old.name, heir.name], { mayBreak: true }), faulty]);
+  const outcomes = await Promise.allSettled([command(run, ['replace', old.name, heir.name, ...consentFor(run, [heir])], { mayBreak: true }), faulty]);
   for (const { status, reason } of outcomes) if (status === 'rejected') throw reason;
   await run.allReady();
   await run.whole([...without(run.peers, [old]), heir]);
@@ -93,7 +95,7 @@ export const CHANGES = {
       memo.added = run.chance.shuffle(run.edges).slice(0, run.chance.range(1, 2));
       memo.how = `by ${names(memo.added)}`;
       run.allowCopies(memo.added);
-      return change(run, ['add', names(memo.added)], [...run.peers, ...memo.added]);
+      return change(run, ['add', names(memo.added), ...consentFor(run, memo.added)], [...run.peers, ...memo.added]);
     },
     end: (run, harmed, memo) => change(run, ['remove', names(memo.added)], run.peers),
   },
