@@ -21,6 +21,7 @@
 #include "transport/hub/access/acl.h"
 #include "transport/hub/access/login.h"
 #include "transport/hub/access/mistakes.h"
+#include "transport/hub/access/origins.h"
 #include "transport/hub/access/signers.h"
 #include "transport/hub/access/token.h"
 #include "transport/hub/conn/backend.h"

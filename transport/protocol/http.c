@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "transport/codec/forwarded.h"
 #include "transport/codec/sse.h"
-#include "transport/hub/access/origins.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,6 @@
 /* transport/protocol/mqtt/lockout.c: see the header. */
 #include "transport/protocol/mqtt/lockout.h"
 
-#include "transport/hub/access/origins.h"
 #include "transport/protocol/mqtt/permit.h"
 #include "transport/protocol/mqtt/subs.h"
 #include "transport/protocol/mqtt/users.h"
