@@ -154,7 +154,7 @@ dun_library(dun_loop DIRS transport/loop transport/loop/report LINK dun_protocol
 dun_library(dun_link DIRS transport/link transport/link/nng transport/link/tcp
             LINK dun_cluster nng::nng PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
 if(DUN_KAFKA)
-  dun_library(dun_kafka DIRS transport/kafka transport/kafka/consume transport/kafka/produce transport/routes/kafka
+  dun_library(dun_kafka DIRS transport/kafka transport/kafka/consume transport/kafka/produce transport/kafka/routes
               LINK dun_routes PkgConfig::RDKAFKA Threads::Threads)
   if(DUN_SANITIZE MATCHES thread)
     set(rdkafka_dir ${CMAKE_BINARY_DIR}/librdkafka)

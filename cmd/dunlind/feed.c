@@ -12,7 +12,7 @@ const struct hub_feeds *feed_hub(const struct feed *f)
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_mqtt.h"
 #include "transport/kafka/report.h"
-#include "transport/routes/kafka/routes.h"
+#include "transport/kafka/routes/routes.h"
 
 /* ---- what Kafka asks of the peer ---- */
 

@@ -217,7 +217,7 @@ static void fetch_records(struct voter *v)
     }
 }
 
-/* ---- what transport/routes/kafka/ does at a voter ---- */
+/* ---- what transport/kafka/routes/ does at a voter ---- */
 
 static const struct store *lock_store(void *ctx, uint32_t group)
 {

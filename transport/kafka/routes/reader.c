@@ -1,5 +1,5 @@
-/* transport/routes/kafka/reader.c: see the header. */
-#include "transport/routes/kafka/reader.h"
+/* transport/kafka/routes/reader.c: see the header. */
+#include "transport/kafka/routes/reader.h"
 
 #include "base/alloc.h"
 #include "base/clock.h"

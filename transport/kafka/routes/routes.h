@@ -1,8 +1,8 @@
-/* transport/routes/kafka/routes.h: runs the routes of one peer, each on a thread of its own.
+/* transport/kafka/routes/routes.h: runs the routes of one peer, each on a thread of its own.
  * Life: routes_create(), routes_start(), routes_release() while the cluster still takes operations,
  * routes_stop() once no client publishes, routes_destroy(). */
-#ifndef DUN_TRANSPORT_ROUTES_KAFKA_ROUTES_H
-#define DUN_TRANSPORT_ROUTES_KAFKA_ROUTES_H
+#ifndef DUN_TRANSPORT_KAFKA_ROUTES_ROUTES_H
+#define DUN_TRANSPORT_KAFKA_ROUTES_ROUTES_H
 
 #include "transport/kafka/kafka.h"
 #include "transport/routes/holder.h"

@@ -1,11 +1,11 @@
-/* transport/routes/kafka/reader.h: reads the topic of an import, with the simple consumer.
+/* transport/kafka/routes/reader.h: reads the topic of an import, with the simple consumer.
  * (1) A record is imported only if a check has lately found its partition's log to be the known one.
  * (2) After any error, a partition is checked, and then read anew from its position. */
-#ifndef DUN_TRANSPORT_ROUTES_KAFKA_READER_H
-#define DUN_TRANSPORT_ROUTES_KAFKA_READER_H
+#ifndef DUN_TRANSPORT_KAFKA_ROUTES_READER_H
+#define DUN_TRANSPORT_KAFKA_ROUTES_READER_H
 
+#include "transport/kafka/routes/topics.h"
 #include "transport/routes/import.h"
-#include "transport/routes/kafka/topics.h"
 
 struct route_reader;
 

@@ -1,12 +1,12 @@
-/* transport/routes/kafka/runner.c: see the header. */
-#include "transport/routes/kafka/runner.h"
+/* transport/kafka/routes/runner.c: see the header. */
+#include "transport/kafka/routes/runner.h"
 
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/thread.h"
 #include "transport/kafka/produce/fault.h"
+#include "transport/kafka/routes/reader.h"
 #include "transport/routes/export.h"
-#include "transport/routes/kafka/reader.h"
 
 #include <poll.h>
 #include <sodium.h>

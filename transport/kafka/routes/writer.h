@@ -1,9 +1,9 @@
-/* transport/routes/kafka/writer.h: a producer for the topic of one route. */
-#ifndef DUN_TRANSPORT_ROUTES_KAFKA_WRITER_H
-#define DUN_TRANSPORT_ROUTES_KAFKA_WRITER_H
+/* transport/kafka/routes/writer.h: a producer for the topic of one route. */
+#ifndef DUN_TRANSPORT_KAFKA_ROUTES_WRITER_H
+#define DUN_TRANSPORT_KAFKA_ROUTES_WRITER_H
 
 #include "transport/kafka/produce/producer.h"
-#include "transport/routes/kafka/topics.h"
+#include "transport/kafka/routes/topics.h"
 #include "transport/routes/record.h"
 
 struct route_writer {

@@ -1,9 +1,9 @@
-/* transport/routes/kafka/routes.c: see the header. */
-#include "transport/routes/kafka/routes.h"
+/* transport/kafka/routes/routes.c: see the header. */
+#include "transport/kafka/routes/routes.h"
 
 #include "base/alloc.h"
 #include "transport/kafka/login.h"
-#include "transport/routes/kafka/runner.h"
+#include "transport/kafka/routes/runner.h"
 
 enum { SHARE_MIN = 8 << 20 };
 

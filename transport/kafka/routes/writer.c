@@ -1,5 +1,5 @@
-/* transport/routes/kafka/writer.c: see the header. */
-#include "transport/routes/kafka/writer.h"
+/* transport/kafka/routes/writer.c: see the header. */
+#include "transport/kafka/routes/writer.h"
 
 enum { HEADER_OVERHEAD = 32 /* librdkafka's memory for a header, besides its texts */ };
 

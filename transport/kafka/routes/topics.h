@@ -1,7 +1,7 @@
-/* transport/routes/kafka/topics.h: whether this peer reaches Kafka, and what Kafka says of the routes' topics.
+/* transport/kafka/routes/topics.h: whether this peer reaches Kafka, and what Kafka says of the routes' topics.
  * Why a thread: the question blocks, and a holder that waits would look dead to the other voters. */
-#ifndef DUN_TRANSPORT_ROUTES_KAFKA_TOPICS_H
-#define DUN_TRANSPORT_ROUTES_KAFKA_TOPICS_H
+#ifndef DUN_TRANSPORT_KAFKA_ROUTES_TOPICS_H
+#define DUN_TRANSPORT_KAFKA_ROUTES_TOPICS_H
 
 #include "transport/kafka/client.h"
 #include "transport/routes/status.h"

@@ -1,9 +1,9 @@
-/* transport/routes/kafka/runner.h: the thread of one route, which joins its holder to Kafka, and judges its health. */
-#ifndef DUN_TRANSPORT_ROUTES_KAFKA_RUNNER_H
-#define DUN_TRANSPORT_ROUTES_KAFKA_RUNNER_H
+/* transport/kafka/routes/runner.h: the thread of one route, which joins its holder to Kafka, and judges its health. */
+#ifndef DUN_TRANSPORT_KAFKA_ROUTES_RUNNER_H
+#define DUN_TRANSPORT_KAFKA_ROUTES_RUNNER_H
 
+#include "transport/kafka/routes/writer.h"
 #include "transport/routes/holder.h"
-#include "transport/routes/kafka/writer.h"
 
 /* What all routes of a peer have in common. */
 struct route_shared {

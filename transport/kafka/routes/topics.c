@@ -1,5 +1,5 @@
-/* transport/routes/kafka/topics.c: see the header. */
-#include "transport/routes/kafka/topics.h"
+/* transport/kafka/routes/topics.c: see the header. */
+#include "transport/kafka/routes/topics.h"
 
 #include "base/clock.h"
 #include "base/thread.h"
