@@ -5,9 +5,9 @@
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
 #include "store/pattern.h"
+#include "store/pattern/tree.h"
 #include "store/retention/retention.h"
 #include "store/sessions/table.h"
-#include "store/tree.h"
 
 enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };
 enum { EARLY_DROP_SHARE = 32 /* more than cluster/vsr/vsr_clock.c takes off an idle time */ };

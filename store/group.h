@@ -12,6 +12,8 @@
 #include "store/forgotten.h"
 #include "store/idempotency.h"
 #include "store/origins.h"
+#include "store/pattern/tree_blocks.h"
+#include "store/pattern/tree_index.h"
 #include "store/request.h"
 #include "store/retention/holds.h"
 #include "store/retention/parked.h"
@@ -19,8 +21,6 @@
 #include "store/skips.h"
 #include "store/store.h"
 #include "store/tombstones.h"
-#include "store/tree_blocks.h"
-#include "store/tree_index.h"
 #include "store/values.h"
 #include "store/version.h"
 

@@ -2,7 +2,7 @@
 #include "store/pattern.h"
 
 #include "base/assert.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree_rules.h"
 
 bool pattern_next_level(struct pattern_levels *it, struct dun_slice *level)
 {

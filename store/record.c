@@ -4,9 +4,9 @@
 #include "base/alloc.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
+#include "store/pattern/tree.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
-#include "store/tree.h"
 
 enum {
     SLOT_ELEMENTS = 3,

@@ -10,6 +10,8 @@
 #include "store/deletion.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
+#include "store/pattern/tree.h"
+#include "store/pattern/tree_rules.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
 #include "store/rules.h"
@@ -17,8 +19,6 @@
 #include "store/sessions/route_table.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
-#include "store/tree.h"
-#include "store/tree_rules.h"
 
 enum {
     /* Expired keys, and as many values, that each operation removes: more than it can add. */

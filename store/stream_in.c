@@ -4,11 +4,11 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/backlog/copy.h"
+#include "store/pattern/tree.h"
 #include "store/record.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
 #include "store/sessions/table.h"
-#include "store/tree.h"
 
 enum { HEAD_ELEMENTS = 6 };
 

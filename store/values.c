@@ -6,7 +6,7 @@
 #include "store/deletion.h"
 #include "store/group.h"
 #include "store/pattern.h"
-#include "store/tree_index.h"
+#include "store/pattern/tree_index.h"
 
 enum {
     VALUE_OVERHEAD =

@@ -6,7 +6,7 @@
 
 #include "cluster/rules.h"
 #include "store/pattern.h"
-#include "store/tree.h"
+#include "store/pattern/tree.h"
 
 static void set_watermark(struct edge_client *c, uint64_t epoch, uint64_t seq)
 {

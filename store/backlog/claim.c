@@ -2,7 +2,7 @@
 #include "store/backlog/internal.h"
 
 #include "store/envelope.h"
-#include "store/tree.h"
+#include "store/pattern/tree.h"
 
 enum {
     CLAIM_COST = sizeof(struct backlog_claim) + sizeof(void *),

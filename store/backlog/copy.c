@@ -3,7 +3,7 @@
 
 #include "store/backlog/internal.h"
 #include "store/envelope.h"
-#include "store/tree.h"
+#include "store/pattern/tree.h"
 
 enum { LACK_ELEMENTS = 2 };
 

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "store/pattern.h"
 #include "store/pattern/pattern_trie.h"
-#include "store/tree.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree.h"
+#include "store/pattern/tree_rules.h"
 
 /* Less than STORE_YOUNG_MS, so that a reader who falls off a log finds the rest in the tree. */
 enum { KEEP_MS = 4000, SLOT_MS = 1000, SLOTS = KEEP_MS / SLOT_MS + 1 };

@@ -8,8 +8,8 @@
 #include "store/backlog/backlog.h"
 #include "store/deletion.h"
 #include "store/pattern.h"
-#include "store/tree.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree.h"
+#include "store/pattern/tree_rules.h"
 
 enum {
     STEP_WORK = 256,

@@ -6,8 +6,8 @@
 #include "store/cache.h"
 #include "store/pattern/part.h"
 #include "store/pattern/part_values.h"
+#include "store/pattern/tree_rules.h"
 #include "store/pattern/tree_walk.h"
-#include "store/tree_rules.h"
 
 enum {
     SHARERS_MAX = 1024,      /* of one walk, since they join it in one turn */

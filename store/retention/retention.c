@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
 #include "store/deletion.h"
-#include "store/tree.h"
+#include "store/pattern/tree.h"
 
 /* ---- walks ---- */
 

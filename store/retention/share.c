@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 #include "store/internal_channels.h"
+#include "store/pattern/tree.h"
 #include "store/rules.h"
-#include "store/tree.h"
 
 static const uint64_t plus = 1, minus = UINT64_MAX; /* as factors of unsigned sums */
 

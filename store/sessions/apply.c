@@ -5,13 +5,13 @@
 #include "store/deletion.h"
 #include "store/envelope.h"
 #include "store/pattern.h"
+#include "store/pattern/tree.h"
 #include "store/sessions/events.h"
 #include "store/sessions/list.h"
 #include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/subs.h"
 #include "store/sessions/window.h"
-#include "store/tree.h"
 
 dun_err sessions_admit(struct store_group *g, const struct store_publish_options *o,
                        struct dun_slice *user)

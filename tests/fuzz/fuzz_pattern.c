@@ -8,8 +8,8 @@
 #include "store/pattern.h"
 #include "store/pattern/part.h"
 #include "store/pattern/pattern_trie.h"
+#include "store/pattern/tree.h"
 #include "store/pattern/tree_walk.h"
-#include "store/tree.h"
 #include "tests/fuzz/fuzz.h"
 #include "transport/hub/cursor/parts.h"
 

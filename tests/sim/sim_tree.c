@@ -1,4 +1,4 @@
-/* tests/sim/sim_tree.c: readers of a tree (store/tree.h), each with a pattern or one channel.
+/* tests/sim/sim_tree.c: readers of a tree (store/pattern/tree.h), each with a pattern or one channel.
  * At a voter a reader walks the tree, one step at each look, so the tree changes meanwhile. At an edge
  * it opens its name, reads the cache, and fetches what that lacks. Readers move between all peers.
  * (1) Within an epoch, a reader gets exactly the matching messages after its position, in order, or is

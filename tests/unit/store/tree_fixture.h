@@ -5,8 +5,8 @@
 #include "fixture.h"
 
 #include "store/pattern.h"
+#include "store/pattern/tree.h"
 #include "store/pattern/tree_walk.h"
-#include "store/tree.h"
 
 enum { FX_TREE_EPOCH = 7, FX_TREE_TTL_MS = 60000, FX_SMALL_SIZE = 3 };
 

@@ -7,7 +7,7 @@
  * (4) For a new client, and after a gap, the first of the last values (round.h).
  * The reply holds no messages. It has offset 0 if values follow. */
 #include "base/assert.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/cursor/backfill.h"
 #include "transport/hub/cursor/round.h"

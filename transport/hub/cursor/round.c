@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/warn.h"
 #include "transport/hub/cursor/order.h"

@@ -1,8 +1,9 @@
-# The model test of trees. The files that have the seeded faults of store/tree_rules.h are compiled
+# The model test of trees. The files that have the seeded faults of store/pattern/tree_rules.h are compiled
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-foreach(file store/pattern.c store/pattern/pattern_logs.c store/tree.c store/tree_drop.c store/pattern/tree_walk.c
-             store/pattern/walk_queue.c store/store.c transport/hub/cursor/place_tree.c transport/hub/cursor/round.c)
+foreach(file store/pattern.c store/pattern/pattern_logs.c store/pattern/tree.c store/pattern/tree_drop.c
+             store/pattern/tree_walk.c store/pattern/walk_queue.c store/store.c transport/hub/cursor/place_tree.c
+             transport/hub/cursor/round.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
 add_executable(tree_model ${sources})

@@ -1,8 +1,8 @@
 /* tests/sim/hub/tree/main.c: runs the model; see model.h.
  * Usage: tree_model FIRST_SEED LAST_SEED [MUTATION | all]
- * With a mutation (store/tree_rules.h), it succeeds if one of the seeds finds that fault. */
+ * With a mutation (store/pattern/tree_rules.h), it succeeds if one of the seeds finds that fault. */
 #include "base/alloc.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree_rules.h"
 #include "tests/sim/hub/tree/model.h"
 
 enum { FAULT_STEPS = 700, CALM_STEPS_MAX = 2000 };

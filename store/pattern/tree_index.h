@@ -1,4 +1,4 @@
-/* store/tree_index.h: the channels of a group's trees, in the order of their names.
+/* store/pattern/tree_index.h: the channels of a group's trees, in the order of their names.
  * Why: a pattern's reader must skip the channels that do not match, and also those that have nothing for
  * it. So each entry has a few offsets, and knows the highest of each among the entries below it.
  * A feed's group indexes some channels too (part_values.h). They are ordered by their epochs first, and
@@ -8,8 +8,8 @@
  * (2) `highest` is the maximum of `own` over the entry and all below it.
  * (3) `below` has the traits of the entry and of all below it.
  * tree_index_check() asserts all three. Only the files of store/ may include this. */
-#ifndef DUN_STORE_TREE_INDEX_H
-#define DUN_STORE_TREE_INDEX_H
+#ifndef DUN_STORE_PATTERN_TREE_INDEX_H
+#define DUN_STORE_PATTERN_TREE_INDEX_H
 
 #include "store/channel.h"
 

@@ -1,5 +1,5 @@
-/* Claims of store/tree_index.h, which the store's operations drive here. */
-#include "tree_fixture.h"
+/* Claims of store/pattern/tree_index.h, which the store's operations drive here. */
+#include "tests/unit/store/tree_fixture.h"
 
 #include "store/internal_channels.h"
 

@@ -1,8 +1,8 @@
-/* store/tree_rules.h: the rules that the guarantees of trees and patterns rest on, one function each.
+/* store/pattern/tree_rules.h: the rules that the guarantees of trees and patterns rest on, one function each.
  * Why: as in rules.h. The model test of trees (tests/sim/hub/tree) breaks each one, and must find what follows.
  * The simulator cannot, because it has no hubs and no subscribers. */
-#ifndef DUN_STORE_TREE_RULES_H
-#define DUN_STORE_TREE_RULES_H
+#ifndef DUN_STORE_PATTERN_TREE_RULES_H
+#define DUN_STORE_PATTERN_TREE_RULES_H
 
 #include "store/rules.h"
 

@@ -1,9 +1,9 @@
-/* store/tree.c: see the header. */
-#include "store/tree.h"
+/* store/pattern/tree.c: see the header. */
+#include "store/pattern/tree.h"
 
 #include "base/assert.h"
 #include "store/pattern.h"
-#include "store/tree_rules.h"
+#include "store/pattern/tree_rules.h"
 
 uint64_t tree_head(const struct store_group *g)
 {

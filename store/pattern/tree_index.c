@@ -1,8 +1,8 @@
-/* store/tree_index.c: see the header. */
-#include "store/tree_index.h"
+/* store/pattern/tree_index.c: see the header. */
+#include "store/pattern/tree_index.h"
 
 #include "base/assert.h"
-#include "store/tree.h"
+#include "store/pattern/tree.h"
 
 enum { LEFT, RIGHT };
 

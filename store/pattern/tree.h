@@ -1,4 +1,4 @@
-/* store/tree.h: what is special about the channels of trees (pattern.h) in their group.
+/* store/pattern/tree.h: what is special about the channels of trees (pattern.h) in their group.
  * (1) All trees of a group number their messages with one counter, so a position in a pattern is one
  *     offset. The counter begins at TREE_FIRST_SEQ, and all channels have the epoch of the last EPOCH.
  * (2) A dropped channel is not parked, because a pattern must find it by name. It leaves its seq in a
@@ -7,8 +7,8 @@
  *     uses the nearest mark that exists, or that of the root.
  * (3) A new channel may have lost every message up to the highest mark above it.
  * Only the files of store/ may include this. */
-#ifndef DUN_STORE_TREE_H
-#define DUN_STORE_TREE_H
+#ifndef DUN_STORE_PATTERN_TREE_H
+#define DUN_STORE_PATTERN_TREE_H
 
 #include "store/group.h"
 #include "store/pattern.h"

@@ -1,7 +1,7 @@
-/* store/tree_drop.c: replaces a channel of a tree by a mark; see tree.h. */
-#include "store/tree.h"
+/* store/pattern/tree_drop.c: replaces a channel of a tree by a mark; see tree.h. */
+#include "store/pattern/tree.h"
 
-#include "store/tree_rules.h"
+#include "store/pattern/tree_rules.h"
 
 void tree_drop(struct store *s, struct store_group *g, struct store_channel *c)
 {

@@ -1,5 +1,5 @@
-/* Claims of store/tree.h, and of the store about the history and the values of trees. */
-#include "tree_fixture.h"
+/* Claims of store/pattern/tree.h, and of the store about the history and the values of trees. */
+#include "tests/unit/store/tree_fixture.h"
 
 #include "store/internal_channels.h"
 #include "store/recent.h"

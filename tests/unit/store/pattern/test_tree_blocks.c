@@ -1,5 +1,5 @@
-/* Claims of store/tree_blocks.h. */
-#include "tree_fixture.h"
+/* Claims of store/pattern/tree_blocks.h. */
+#include "tests/unit/store/tree_fixture.h"
 
 #include "store/internal_channels.h"
 

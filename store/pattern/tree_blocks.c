@@ -1,5 +1,5 @@
-/* store/tree_blocks.c: see the header. */
-#include "store/tree_blocks.h"
+/* store/pattern/tree_blocks.c: see the header. */
+#include "store/pattern/tree_blocks.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

@@ -1,10 +1,10 @@
-/* store/tree_blocks.h: finds the retained messages of a tree by their offset.
+/* store/pattern/tree_blocks.h: finds the retained messages of a tree by their offset.
  * Why: a wide pattern matches most messages, so it is quickest to read them in the order of their
  * offsets. A namespace's list (struct store_share) has that order, but no way into its middle.
  * (1) For each block of offsets in which a tree retains messages, the table has the first of them.
  * Only the files of store/ may include this. */
-#ifndef DUN_STORE_TREE_BLOCKS_H
-#define DUN_STORE_TREE_BLOCKS_H
+#ifndef DUN_STORE_PATTERN_TREE_BLOCKS_H
+#define DUN_STORE_PATTERN_TREE_BLOCKS_H
 
 #include "base/map.h"
 #include "store/msg.h"
