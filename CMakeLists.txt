@@ -68,6 +68,8 @@ pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.88)
+find_library(UNISTRING_LIBRARY unistring REQUIRED)
 # http-parser has no maintainer. It serves where the system lacks its successor, as Debian 12 does.
 pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp>=9.2)
 if(LLHTTP_FOUND)
@@ -106,7 +108,7 @@ function(dun_library name)
   target_link_libraries(${name} PUBLIC ${ARG_LINK})
 endfunction()
 
-dun_library(dun_base DIRS base LINK Msgpack::C Threads::Threads)
+dun_library(dun_base DIRS base LINK Msgpack::C ${UNISTRING_LIBRARY} Threads::Threads)
 dun_library(dun_store DIRS store store/backlog store/journal store/pattern store/retention store/sessions
             LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
 # Some builds of libxxhash can choose the processor's widest instructions when they run.
@@ -166,7 +168,7 @@ if(DUN_KAFKA)
     list(APPEND CMAKE_BUILD_RPATH ${rdkafka_dir})
   endif()
 endif()
-dun_library(dun_client DIRS transport/client LINK dun_centrifuge dun_tls PkgConfig::UV)
+dun_library(dun_client DIRS transport/client LINK dun_centrifuge dun_tls PkgConfig::UV PkgConfig::CURL)
 
 file(GLOB dunlind_sources CONFIGURE_DEPENDS cmd/dunlind/*.c cmd/dunlind/config/*.c)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS cmd/dunlind/config/meanings.yaml)

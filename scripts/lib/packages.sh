@@ -19,7 +19,7 @@ fi
 packages_build=(
     build-essential cmake ninja-build pkg-config git ca-certificates ccache
     libuv1-dev libnng-dev libmsgpack-dev libsodium-dev "$packages_http"
-    libyaml-dev libssl-dev zlib1g-dev libxxhash-dev librdkafka-dev
+    libyaml-dev libssl-dev zlib1g-dev libxxhash-dev librdkafka-dev libcurl4-openssl-dev libunistring-dev
 )
 
 # For a build with the tests, the simulator or the fuzz targets.
