@@ -282,7 +282,7 @@ static void link_lost(struct node *n, const struct node_event *ev)
 static void note_pause(struct node *n, uint64_t now_ms)
 {
     uint64_t due_ms = n->schedule.tick_ms > node_now_ms(n) ? n->schedule.tick_ms : node_now_ms(n);
-    if (n->schedule.tick_ms != 0 && now_ms > due_ms + LATE_MS && rules_own_pause_excuses())
+    if (n->schedule.tick_ms != 0 && now_ms > due_ms + LATE_MS && RULE(OWN_PAUSE_EXCUSES))
         pauses_add(&n->groups.shared.pauses, due_ms, now_ms);
 }
 

@@ -119,7 +119,7 @@ static void host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct
 
 static void host_resync(struct edge_host *h, uint32_t group, struct dun_slice channel)
 {
-    if (rules_edge_tells_jump_in_order())
+    if (RULE(EDGE_TELLS_JUMP_IN_ORDER))
         host_commit(h, group, 0, store_cache_notice(h->store, channel, STORE_MSG_JUMPED));
     else
         effects_resync(&node_of(h)->effects, group);
@@ -319,7 +319,7 @@ static bool knows_our_level(const struct node *n, const char *edge, const struct
     uint64_t level_max = h->features >> EDGE_LEVEL_SHIFT;
     if (level_max == FORMAT_LEVEL_NONE) level_max = FORMAT_LEVEL_0_3;
     return level_max >= groups_level(&n->groups) || strcmp(edge, n->local.name) == 0 ||
-           !rules_level_is_required();
+           !RULE(LEVEL_IS_REQUIRED);
 }
 
 dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_boot,

@@ -18,7 +18,7 @@ static uint64_t count_groups(const struct node *n, struct node_status *s)
         if (vsr_status(v) == VSR_NORMAL) s->groups_normal++;
         if (vsr_is_primary(v)) s->groups_primary++;
         if (n->local.was_ready && vsr_era_began_ms(v) > s->era_ms) s->era_ms = vsr_era_began_ms(v);
-        if (!rules_group_lags(vsr_current(v, &since))) continue;
+        if (!RULE_IF(GROUP_LAGS, !vsr_current(v, &since))) continue;
         s->lagging[g] = true;
         s->groups_behind++;
         if (since < since_ms) since_ms = since;

@@ -111,7 +111,7 @@ void service_tick(struct service *service, bool ready)
         service->when_unready = NODE_STARTS;
     else if (service->when_unready == NODE_KEEPS && is_only_overloaded(service))
         service->when_unready = NODE_KEEPS; /* the work of sending clients away is no overload */
-    else if (rules_sheds(better))
+    else if (better || !RULE(SHEDDING_NEEDS_BETTER))
         service->when_unready = NODE_SHEDS;
     else
         service->when_unready = doubt ? NODE_SHEDS_SLOWLY : NODE_KEEPS;

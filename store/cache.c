@@ -411,7 +411,7 @@ struct store_position store_position(const struct store *s, uint32_t group,
                                    .end_seq = f->end_seq,
                                    .cached = true,
                                    .lags = c->lags,
-                                   .partial = rules_cache_is_partial(floor > c->gone)};
+                                   .partial = RULE_IF(CACHE_IS_PARTIAL, floor > c->gone)};
 }
 
 struct store_position store_cache_position_in(const struct store *s, uint32_t group,

@@ -62,7 +62,7 @@ static void note_move(struct store_group *g, struct dun_slice name, uint64_t epo
 static struct store_run *run_of(const struct store_source *source, uint64_t hash)
 {
     if (source == NULL || source->runs == NULL || source->written_ms == 0) return NULL;
-    return DUN_MUTATE(MUTATION_READ_ORDER) ? NULL : store_runs_get(source->runs, hash);
+    return RULE(NEWEST_RUN_PLACES_KEY) ? store_runs_get(source->runs, hash) : NULL;
 }
 
 static void extend_run(struct store_run *run, const struct store_msg *m, uint64_t written_ms)
@@ -133,8 +133,8 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     struct store_use before = store_group_enter(s, group);
     g->clock_ms = m->time_ms;
     if (g->epoch < m->epoch) g->epoch = m->epoch;
-    if (moves) note_move(g, name, m->epoch, m->seq, DUN_MUTATE(MUTATION_MOVE_IS_FIRST));
-    if (strays) note_move(g, name, m->epoch, m->seq, !DUN_MUTATE(MUTATION_FIRST_IS_MOVE));
+    if (moves) note_move(g, name, m->epoch, m->seq, !RULE(MOVE_IS_NOT_FIRST));
+    if (strays) note_move(g, name, m->epoch, m->seq, RULE(FIRST_IS_NO_MOVE));
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
     if (m->prev_guessed) c->evicted = true;

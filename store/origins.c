@@ -166,7 +166,7 @@ dun_err store_origins_admit(struct store_origins *t, const struct store_op *op, 
     if (r == NULL) return DUN_E_TIMEOUT;
     *position = r->position;
     bool refused = position->seq == 0 && position->epoch == 0;
-    return rules_refusal_lasts(refused) ? DUN_E_FULL : DUN_E_STALE;
+    return RULE_IF(REFUSAL_LASTS, refused) ? DUN_E_FULL : DUN_E_STALE;
 }
 
 void store_origins_record(struct store_origins *t, const struct store_op *op, uint64_t clock_ms,

@@ -90,7 +90,7 @@ static bool covers(struct dun_slice outer, struct dun_slice inner, bool plain)
         bool has_n = pattern_next_level(&narrow, &n);
         if (!pattern_next_level(&wide, &w)) return !has_n;
         if (pattern_level_is(w, '#')) return pattern_wildcard_takes(n, first);
-        if (!has_n || rules_only_hash_contains_hash(!plain && pattern_level_is(n, '#')))
+        if (!has_n || RULE_IF(ONLY_HASH_CONTAINS_HASH, !plain && pattern_level_is(n, '#')))
             return false;
         if (pattern_level_is(w, '+') ? !pattern_wildcard_takes(n, first) : !dun_slice_eq(w, n))
             return false;

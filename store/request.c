@@ -48,7 +48,7 @@ dun_err store_request_check(const struct store_request *w, uint64_t boot, uint64
     if (request < store_request_first_result(w)) return DUN_E_STALE;
     *result = w->results[request % DUN_INFLIGHT_MAX];
     bool refused = result->seq == 0 && result->epoch == 0;
-    return rules_refusal_lasts(refused) ? DUN_E_FULL : DUN_E_STALE;
+    return RULE_IF(REFUSAL_LASTS, refused) ? DUN_E_FULL : DUN_E_STALE;
 }
 
 static void advance(struct store_request *w, uint64_t request)

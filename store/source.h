@@ -213,8 +213,7 @@ static inline uint32_t log_group_of(const struct log_source *s, struct dun_slice
 /* Returns the seq after which a reader without a position begins. */
 static inline uint64_t log_end(const struct store_position *pos)
 {
-    return pos->end_seq > pos->seq && !DUN_MUTATE(MUTATION_HISTORY_IS_LIVE) ? pos->end_seq
-                                                                            : pos->seq;
+    return pos->end_seq > pos->seq && RULE(CURSOR_BEGINS_AT_END) ? pos->end_seq : pos->seq;
 }
 
 /* Returns true if @pos comes from an edge's cache that does not have the channel. */

@@ -27,7 +27,7 @@ static uint64_t less_or_zero(uint64_t a, uint64_t b)
 static bool has_room(struct fill f, uint64_t held, uint64_t bytes, bool with_reserve)
 {
     uint64_t max = f.limit.bytes_max, lasting = less_or_zero(f.bytes, f.exempt_bytes);
-    if (rules_state_limit_is_for_all(f.limit.is_hard))
+    if (f.limit.is_hard || !RULE(SMALL_USERS_GO_ON))
         return f.bytes < max || (with_reserve && lasting + bytes < max + max / HARD_RESERVE_SHARE);
     uint64_t ceiling = max + (max + ROOM_FACTOR - 1) / ROOM_FACTOR;
     /* The flag of (4) does not stop publishes that are on their way, and the others must not pay for those. */
@@ -37,7 +37,7 @@ static bool has_room(struct fill f, uint64_t held, uint64_t bytes, bool with_res
     if (room < spared) room = spared;
     /* One large step must leave room for the others too. */
     if (bytes > ROOM_FACTOR * less_or_zero(room, bytes)) return false;
-    return rules_user_may_grow(held < (with_reserve ? RESERVE_FACTOR : ROOM_FACTOR) * room);
+    return held < (with_reserve ? RESERVE_FACTOR : ROOM_FACTOR) * room || !RULE(USER_LEAVES_ROOM);
 }
 
 bool store_state_admits(const struct store_group *g, const struct store_publish_options *o,

@@ -202,7 +202,7 @@ static void append(struct store *s, struct store_group *g, struct store_channel 
         store_version_set(&g->versions, c, (struct store_version){o->version, o->version_epoch});
     if (o->keep)
         store_share_set_value(g, c, m, o->value_ttl_ms);
-    else if (c->valued && (!c->in_tree || rules_deletion_ends_value(store_msg_deletes(m))))
+    else if (c->valued && (!c->in_tree || RULE_IF(DELETION_ENDS_VALUE, store_msg_deletes(m))))
         store_share_set_value(g, c, NULL, 0);
 }
 
@@ -284,7 +284,7 @@ static bool deletes_nothing(const struct store_group *g, const struct store_chan
     if (!dun_slice_is(op->publish.tags, STORE_DELETION_TAGS)) return false;
     return c == NULL || !c->valued ||
            (op->request == 0 &&
-            !rules_expiry_takes_effect(store_value_is_due(&g->values, c, g->clock_ms)));
+            RULE_IF(EXPIRY_SPARES_NEWER, !store_value_is_due(&g->values, c, g->clock_ms)));
 }
 
 static void publish_to_log(struct store *s, struct store_group *g, const struct store_op *op,
@@ -380,7 +380,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     struct publisher by = {.options = &op->publish.options};
     if (fence->number != 0) out->err = sessions_admit(g, by.options, &by.user);
     /* The error is a temporary one, because the earlier key may just have expired. */
-    if (rules_chain_halts(lacks_earlier(s, g, &by.options->chain))) out->err = DUN_E_OVERLOADED;
+    if (RULE_IF(CHAIN_HALTS, lacks_earlier(s, g, &by.options->chain))) out->err = DUN_E_OVERLOADED;
     if (out->err != DUN_OK) return;
     if (fence->has_commands) {
         apply_commands(s, g, op, out);
@@ -394,7 +394,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
         id = store_key_id(name, key);
         const struct store_key *known =
             store_idempotency_find(&g->keys, s->hash_key, &id, g->clock_ms);
-        if (rules_key_repeats(known != NULL)) {
+        if (RULE_IF(KEY_REPEATS, known != NULL)) {
             out->duplicate = true;
             out->seq = known->seq;
             out->epoch = known->epoch;
@@ -428,7 +428,8 @@ static void apply_drop(struct store *s, struct store_group *g, const struct stor
     for (uint32_t i = 0; i < op->drop.count; i++) {
         struct dun_slice name = op->drop.channels[i];
         struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
-        if (c == NULL || c->active_ms > op->drop.until_ms || rules_value_keeps_channel(c->valued))
+        if (c == NULL || c->active_ms > op->drop.until_ms ||
+            RULE_IF(VALUE_KEEPS_CHANNEL, c->valued))
             continue;
         if (c->in_tree)
             tree_drop(s, g, c);
@@ -490,7 +491,7 @@ static void apply_once(struct store *s, struct store_group *g, const struct stor
     }
     struct store_request_result position;
     out->err = admit(s, g, op, &position);
-    if (out->err != DUN_OK && !rules_requests_count_once()) {
+    if (out->err != DUN_OK && !RULE(REQUESTS_COUNT_ONCE)) {
         out->err = DUN_OK;
         apply_new(s, g, op, body, out);
         return;
@@ -572,7 +573,7 @@ void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,
  * read only by walks (tree_walk.h). */
 static struct store_msg *lone_value(const struct store_group *g, const struct store_channel *c)
 {
-    bool alone = c->count == 0 && !c->in_tree && rules_value_outlives_history();
+    bool alone = c->count == 0 && !c->in_tree && RULE(VALUE_OUTLIVES_HISTORY);
     return alone ? store_value_of(&g->values, c) : NULL;
 }
 

@@ -89,7 +89,7 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
         store_write_origin(b, i, g->requests[i]);
     }
     DUN_SLIST_EACH (block, &g->keys.blocks, const struct store_key_block, link) {
-        for (uint32_t i = block->first; i < block->end && rules_snapshot_has_keys(); i++) {
+        for (uint32_t i = block->first; i < block->end && RULE(SNAPSHOT_HAS_KEYS); i++) {
             mp_write_array(table_record(o, STORE_RECORD_KEY), STORE_KEY_ELEMENTS);
             store_write_key(b, &block->at[i]);
         }
@@ -124,10 +124,10 @@ static struct dun_buf *lack_record(void *o)
 
 static void hold_values(struct store_stream_out *o, const struct store_values *t)
 {
-    if (t->map.count == 0 || !rules_snapshot_has_values()) return;
+    if (t->map.count == 0 || !RULE(SNAPSHOT_HAS_VALUES)) return;
     o->values = dun_malloc(t->map.count * sizeof *o->values);
     for (const struct store_value *v = NULL; (v = store_values_next(t, v)) != NULL;) {
-        struct dun_blob *user = rules_snapshot_has_users() ? store_value_user(v) : NULL;
+        struct dun_blob *user = RULE(SNAPSHOT_HAS_USERS) ? store_value_user(v) : NULL;
         o->values[o->value_count++] = (struct held_value){store_msg_ref(v->msg), v->lane->ttl_ms,
                                                           user == NULL ? NULL : dun_blob_ref(user)};
     }
@@ -145,16 +145,16 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     struct store_stream_out *o = dun_calloc(1, sizeof *o);
     begin_chunk(o);
     write_tables(o, &s->groups[group], op);
-    if (s->new_formats && s->groups[group].skips != NULL && rules_snapshot_has_skips())
+    if (s->new_formats && s->groups[group].skips != NULL && RULE(SNAPSHOT_HAS_SKIPS))
         store_write_skips(table_record(o, STORE_RECORD_SKIPS), &s->groups[group]);
-    if (rules_snapshot_has_sessions()) {
+    if (RULE(SNAPSHOT_HAS_SESSIONS)) {
         const struct session_sink sink = {session_record, o};
         session_table_write(s->groups[group].sessions, &sink);
         if (s->copies_owed) session_table_write_ghosts(s->groups[group].sessions, &sink);
     }
     hold_values(o, &s->groups[group].values);
     store_walk_begin(&o->walk, &s->groups[group], s->namespace_count,
-                     s->copies_owed && rules_stream_has_owed());
+                     s->copies_owed && RULE(STREAM_HAS_OWED));
     o->owes_lacks = s->copies_owed;
     return o;
 }

@@ -73,7 +73,7 @@ bool edge_choice_avoids(const struct edge_choice *c, const char *voter, uint64_t
 bool edge_choice_is_proven(const struct edge_choice *c, const char *voter, uint64_t now_ms)
 {
     const struct edge_experience *x = find_voter(c, voter);
-    if (x == NULL || (!rules_edge_forgives() && now_ms < x->until_ms)) return false;
+    if (x == NULL || (!RULE(EDGE_FORGIVES) && now_ms < x->until_ms)) return false;
     return x->ready_ms != 0 && now_ms - x->ready_ms < PROOF_MS && now_ms - x->left_ms >= RETRY_MS;
 }
 

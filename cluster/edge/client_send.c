@@ -40,7 +40,7 @@ void edge_client_send_packet(struct edge_stream *stream)
 
 static bool takes_requests(const struct edge_client *c)
 {
-    return c->resumed || rules_edge_busy_first();
+    return c->resumed || RULE(EDGE_BUSY_FIRST);
 }
 
 /* ---- bulk data ---- */

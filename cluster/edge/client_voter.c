@@ -152,7 +152,7 @@ void edge_client_unheard_since(struct edge_client *c, uint64_t ms)
 static void move_on(struct edge_client *c, bool blames, const char *why)
 {
     leave_voter(c);
-    if (blames || !rules_edge_forgives())
+    if (blames || !RULE(EDGE_FORGIVES))
         edge_choice_failed(&c->choice, c->voter.name, c->host->now_ms);
     else
         edge_choice_left(&c->choice, c->voter.name, c->host->now_ms);
@@ -290,7 +290,7 @@ static uint64_t sign_of_life_ms(const struct edge_client *c, const struct edge_h
     uint64_t now_ms = c->host->now_ms;
     /* A packet that has waited through our own pause says nothing about the present. */
     bool stale = h->time_ms < c->host->paused_ms && now_ms - c->host->paused_ms < EDGE_BEAT_MS;
-    if (stale || !rules_edge_counts_any_packet()) return h->time_ms;
+    if (stale || !RULE(EDGE_COUNTS_ANY_PACKET)) return h->time_ms;
     return h->unheard_ms < now_ms ? now_ms - h->unheard_ms : 0;
 }
 

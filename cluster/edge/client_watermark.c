@@ -57,7 +57,7 @@ dun_err edge_watermark_take(struct edge_client *c, const struct edge_frame *f)
         w->session = c->session;
         set_watermark(c, f->epoch, f->seq);
     }
-    if (rules_watermark_ends_lags(reached)) end_lags(c);
+    if (reached || !RULE(LAG_AWAITS_WATERMARK)) end_lags(c);
     return DUN_OK;
 }
 
@@ -83,7 +83,7 @@ void edge_watermark_before_position(struct edge_client *c, struct edge_channel *
         set_watermark(c, w->epoch, 0);
         set_watermark(c, f->epoch, TREE_FIRST_SEQ);
     } else if (!ch->cached->lags &&
-               rules_late_channel_lags(w->session != c->session && f->seq < w->seq)) {
+               RULE_IF(LATE_CHANNEL_LAGS, w->session != c->session && f->seq < w->seq)) {
         set_lag(c, ch, &w->recovering);
     }
 }

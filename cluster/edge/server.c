@@ -166,7 +166,7 @@ static void encode_clocks(struct edge_server *s)
         apart |= behind_ms >= CLOCKS_APART_MS;
         mp_write_uint(&s->clocks, behind_ms);
     }
-    if (!rules_edge_knows_clocks(apart)) s->clocks.len = 0;
+    if (!RULE_IF(EDGE_KNOWS_CLOCKS, apart)) s->clocks.len = 0;
 }
 
 void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_exist,

@@ -81,7 +81,7 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
     bool reached = c->seq <= l.pos.seq && c->op <= s->host->ops->applied(s->host, t->group);
     /* A barrier needs a majority, and says nothing of how far a feed has been read. */
     bool known = c->epoch == l.pos.epoch && (reached || l.fed);
-    if (!rules_edge_needs_barrier(c->epoch == 0 || known)) {
+    if (c->epoch == 0 || known || !RULE(EDGE_NEEDS_BARRIER)) {
         edge_cursor_place(c);
     } else {
         c->parked = true;
@@ -156,7 +156,7 @@ static bool send_message(struct turn *t, const struct store_msg *m, uint64_t op)
 static bool missed_return(const struct edge_cursor *c, const struct edge_log *l)
 {
     return c->epoch == l->pos.epoch && c->seq < l->pos.moved_seq &&
-           c->moved_seq < l->pos.moved_seq && !DUN_MUTATE(MUTATION_RETURN_UNTOLD);
+           c->moved_seq < l->pos.moved_seq && RULE(EDGE_HEARS_OF_RETURN);
 }
 
 static void jump(struct edge_cursor *c, const struct edge_log *l, uint64_t epoch, uint64_t seq)
@@ -246,7 +246,7 @@ static bool close_in(struct turn *t)
     /* A feed's channel may have left the log of a recent message. The edge is not sent there. */
     bool elsewhere = l.fed && c->next != NULL && c->next->msg->epoch != l.pos.epoch;
     c->unsure = elsewhere || l.pos.epoch == 0;
-    if (elsewhere && !DUN_MUTATE(MUTATION_RELAY_OLD_LOG)) {
+    if (elsewhere && RULE(RELAY_FOLLOWS_KEY)) {
         edge_recent_pass(c);
         return true;
     }
@@ -345,7 +345,7 @@ void edge_cursor_turn(struct edge_cursor *c, enum edge_lane lane)
     if (reached != 0) edge_cursor_reached(c, reached);
     edge_watermarks_after_turn(c);
     if (c->busy) {
-        bool large = t.too_large || !rules_edge_cursors_take_turns();
+        bool large = t.too_large || !RULE(EDGE_CURSORS_TAKE_TURNS);
         edge_job_queue(&c->job, large ? EDGE_LANE_LARGE : EDGE_LANE_BUSY);
         return;
     }

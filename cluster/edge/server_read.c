@@ -98,7 +98,7 @@ dun_err edge_read_begin(struct edge_session *e, const struct edge_frame *f)
     bool known = (f->epoch == 0 || f->epoch == l.pos.epoch) && named <= l.pos.seq;
     /* Messages that the cursor has passed need not wait for its backlog. */
     bool passed = c != NULL && !l.fed && c->epoch == f->epoch && f->last <= c->seq;
-    if (rules_edge_needs_barrier(known && (l.fed || (f->flags & EDGE_FLAG_CURRENT) == 0)))
+    if (RULE_IF(EDGE_NEEDS_BARRIER, !known || (!l.fed && (f->flags & EDGE_FLAG_CURRENT) != 0)))
         edge_barrier_wait(&r->reply.job);
     else
         edge_reply_after_cursor(&r->reply, passed ? NULL : c);

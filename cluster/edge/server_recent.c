@@ -93,7 +93,7 @@ static void note_missed(struct edge_server *s, struct edge_cursor *c, uint64_t o
 {
     if (c->epoch == 0 || c->job.session->ended) return;
     c->op = op;
-    c->tell_missed = rules_edge_tells_missed();
+    c->tell_missed = RULE(EDGE_TELLS_MISSED);
     if (!dun_log_due(&s->warned, s->host->now_ms, EDGE_RECENT_MS)) return;
     dun_log(s->host->log, DUN_LOG_WARN,
             "edge_too_slow peer=%s why=\"it has missed messages with skip_history\" "

@@ -106,8 +106,8 @@ bool edge_lane_has_work(const struct edge_session *e, enum edge_lane lane)
 static enum edge_lane next_lane(struct edge_session *e)
 {
     enum edge_lane next = EDGE_LANES;
-    if (!rules_edge_pages_share() && edge_lane_has_work(e, EDGE_LANE_PAGES)) return EDGE_LANE_PAGES;
-    if (!rules_edge_cursors_take_turns() && edge_lane_has_work(e, EDGE_LANE_LARGE))
+    if (!RULE(EDGE_PAGES_SHARE) && edge_lane_has_work(e, EDGE_LANE_PAGES)) return EDGE_LANE_PAGES;
+    if (!RULE(EDGE_CURSORS_TAKE_TURNS) && edge_lane_has_work(e, EDGE_LANE_LARGE))
         return EDGE_LANE_LARGE;
     for (enum edge_lane lane = EDGE_LANE_LARGE; lane < EDGE_LANES; lane++) {
         if (!edge_lane_has_work(e, lane)) continue;
@@ -160,7 +160,7 @@ static void serve(struct edge_session *e)
 void edge_sessions_serve(struct edge_server *s)
 {
     s->work_max = s->host->work + 2 * (uint64_t)EDGE_STEP_WORK + s->work_credit;
-    if (!rules_edge_bounds_work()) s->work_max = UINT64_MAX;
+    if (!RULE(EDGE_BOUNDS_WORK)) s->work_max = UINT64_MAX;
     s->work_credit = 0;
     while (!dun_list_empty(&s->active) && may_work(s))
         serve(DUN_ITEM(dun_list_first(&s->active), struct edge_session, active));

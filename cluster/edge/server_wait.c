@@ -187,7 +187,7 @@ void edge_cursor_find_skipped(const struct edge_server *s, struct edge_cursor *c
     /* A new era may have gone back to an earlier operation. */
     if (op <= c->op || op > s->host->ops->applied(s->host, c->topic->group)) return;
     c->op = op;
-    c->tell_missed = rules_edge_tells_missed();
+    c->tell_missed = RULE(EDGE_TELLS_MISSED);
 }
 
 void edge_topic_resync(struct edge_server *s, struct edge_topic *t)
@@ -209,7 +209,7 @@ void edge_reply_after_cursor(struct edge_reply *r, struct edge_cursor *c)
     struct edge_server *s = r->job.session->server;
     if (c != NULL) edge_topic_resync(s, c->topic);
     r->goal = s->recent_number;
-    if (c != NULL && c->busy && rules_edge_answers_last())
+    if (c != NULL && c->busy && RULE(EDGE_ANSWERS_LAST))
         move_job(&r->job, &c->replies);
     else
         release_reply(r);
@@ -219,7 +219,7 @@ void edge_reply_after_group(struct edge_reply *r)
 {
     DUN_ASSERT(r->job.type == EDGE_JOB_RESULT);
     struct edge_fence *f = &r->job.session->fences[r->job.group];
-    if (!rules_edge_barrier_waits()) {
+    if (!RULE(EDGE_BARRIER_WAITS)) {
         release_reply(r);
         return;
     }

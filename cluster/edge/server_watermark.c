@@ -132,7 +132,7 @@ static bool exclude_late_cursors(struct edge_session *e, uint64_t work_max)
     struct edge_host *host = e->server->host;
     for (struct edge_cursor *c; (c = lowest_cursor(&e->watermarks)) != NULL;) {
         bool late = c->covered.key < e->watermarks.goal && host->now_ms - c->due_ms >= DELAY_MS_MAX;
-        if (!rules_watermark_excludes(late)) break;
+        if (!RULE_IF(WATERMARK_EXCLUDES, late)) break;
         if (host->work++ >= work_max) return false;
         set_excluded(c, true);
     }
@@ -144,7 +144,7 @@ static void write_watermark(struct edge_session *e)
     struct edge_watermarks *w = &e->watermarks;
     const struct edge_cursor *lowest = lowest_cursor(w);
     uint64_t seq = tree_head_of(e);
-    if (rules_watermark_waits(lowest != NULL) && lowest->covered.key < seq)
+    if (RULE_IF(WATERMARK_WAITS, lowest != NULL) && lowest->covered.key < seq)
         seq = lowest->covered.key;
     if (seq == 0 || (seq <= w->sent && !w->repeat)) return;
     struct edge_frame f = {.type = EDGE_F_WATERMARK,

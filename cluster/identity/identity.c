@@ -95,7 +95,7 @@ static bool is_convincing(const struct cluster_identity *id, const struct join_w
     struct swim_seed_count seeds = swim_seed_count(id->peers->swim);
     bool most = w->votes > seeds.all / 2, has_id = !dun_id_is_none(id->shared->cluster);
     if (w->votes == 0 || w->tied) return false;
-    if (!rules_edge_keeps_cluster()) return w->exists;
+    if (!RULE(EDGE_KEEPS_CLUSTER)) return w->exists;
     if (is_backed(id)) return !has_id && w->exists && most;
     if (has_id && w->exists) return most || !within(id, id->backed_ms, ADRIFT_MS);
     if (has_id) return dun_id_less(id->shared->cluster, w->cluster);
@@ -151,7 +151,7 @@ static void send_notice(struct cluster_identity *id, enum label_kind kind, const
 static bool is_ours(const struct cluster_identity *id, const struct label *l)
 {
     return !label_names_differ(l->name_hash, id->local->cluster_name_hash) &&
-           rules_is_own_cluster(dun_id_equal(l->cluster, id->shared->cluster));
+           (dun_id_equal(l->cluster, id->shared->cluster) || !RULE(CLUSTERS_STAY_APART));
 }
 
 static bool is_a_cluster(const struct label *l)

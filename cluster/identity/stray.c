@@ -73,7 +73,7 @@ static bool is_alone(const struct cluster_identity *id)
 static bool may_join_at_once(const struct cluster_identity *id, bool listed_there)
 {
     bool voter = groups_self_votes(id->groups);
-    return !rules_stray_keeps_files() || groups_user_messages(id->groups) == 0 ||
+    return !RULE(STRAY_KEEPS_FILES) || groups_user_messages(id->groups) == 0 ||
            (id->local->config.journal == NULL && (listed_there || !voter));
 }
 
@@ -90,8 +90,8 @@ void stray_tick(struct cluster_identity *id)
     claimed &= single && id->claim.standing == LABEL_HAS_HISTORY;
     bool most = w.exists && w.votes > swim_seed_count(id->peers->swim).all / 2;
     id->stray = alone ? w.exists || claimed : most && !id->peers->hears_majority;
-    if (!alone || !((most && rules_stray_may_leave(w.holds)) || claimed) || id->shared->diverged ||
-        !may_join_at_once(id, most && w.lists_us))
+    if (!alone || !((most && (w.holds || !RULE(STRAY_NEEDS_HOLDER))) || claimed) ||
+        id->shared->diverged || !may_join_at_once(id, most && w.lists_us))
         return;
     dun_log(id->shared->log, DUN_LOG_WARN,
             "cluster_left name=%s why=\"no other peer has its history, and they belong to another "

@@ -200,7 +200,7 @@ void contact_redial(struct peers *peers)
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++) {
         struct contact *p = &peers->contacts[i];
         if (i == peers->shared->replicas.self || p->addr[0] == '\0' ||
-            !rules_redials(peers->shared->fresh[i]) ||
+            (!peers->shared->fresh[i] && !RULE(REDIALS_UNHEARD)) ||
             is_recent(peers, round_trip_ms(p), p->echo_ms, CONTACT_FRESH_MS)) {
             p->unanswered_ms = 0;
         } else if (p->unanswered_ms == 0) {
@@ -248,7 +248,7 @@ static void refresh_awaited(struct peers *peers)
     shared->awaited = 0;
     if (shared->contact && peers->first_contact_ms == 0)
         peers->first_contact_ms = groups_stamp(peers->groups);
-    if (!rules_awaits_unmet_primary() ||
+    if (!RULE(AWAITS_UNMET_PRIMARY) ||
         !is_recent(peers, 0, peers->first_contact_ms, CONTACT_FRESH_MS))
         return;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
@@ -278,7 +278,7 @@ void contact_refresh(struct peers *peers)
         if (contact && shared->fresh[i] && !dun_id_is_none(shared->replicas.ids[i]))
             shared->answering |= replica_bit(i);
         if (shared->fresh[i] && replica_in(peers->groups->member_slots, i))
-            shared->together &= rules_voter_allows_together(p->wants_together);
+            shared->together &= p->wants_together || !RULE(TOGETHER_NEEDS_ALL);
         replica_put(&peers->mutual, i, contact_is_mutual(peers, i));
         if (!replica_in(peers->groups->voter_slots, i)) continue;
         heard += contact;

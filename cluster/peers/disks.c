@@ -27,7 +27,7 @@ void disks_note_header(struct contact *p, const struct wire_header *h)
     if (h->sent_ms < p->sent_ms) return; /* a newer packet has overtaken this one */
     p->disk_ms = (uint64_t)(uint32_t)(flags >> WIRE_DISK_SHIFT) * WIRE_DISK_UNIT_MS;
     p->slow_disk = (flags & WIRE_SLOW_DISK) != 0;
-    p->hung_disk = rules_hung_disk_is_absent() && (flags & WIRE_HUNG_DISK) != 0;
+    p->hung_disk = RULE(HUNG_DISK_IS_ABSENT) && (flags & WIRE_HUNG_DISK) != 0;
 }
 
 /* Our own slot is never usable. */

@@ -28,9 +28,9 @@ static bool runs_without_id(const struct peers *peers, const struct peer_state *
 enum release_fit releases_fit(const struct peers *peers, const struct peer_state *s)
 {
     if (dun_id_is_none(peers->shared->cluster) && runs_without_id(peers, s))
-        return rules_keeps_out_of_old_cluster() ? RELEASE_WITHOUT_ID : RELEASE_FITS;
+        return RULE(KEEPS_OUT_OF_OLD_CLUSTER) ? RELEASE_WITHOUT_ID : RELEASE_FITS;
     if (s->level_max == FORMAT_LEVEL_NONE) return RELEASE_TOO_OLD;
-    if (!rules_level_is_required()) return RELEASE_FITS;
+    if (!RULE(LEVEL_IS_REQUIRED)) return RELEASE_FITS;
     if (s->level > peers->local->state.level_max) return RELEASE_TOO_NEW;
     return s->level_max < groups_level(peers->groups) ? RELEASE_TOO_OLD : RELEASE_FITS;
 }

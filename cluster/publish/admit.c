@@ -99,7 +99,7 @@ static dun_err admit_bytes(struct admit *admit, uint32_t group, const struct req
     struct vsr *v = admit->groups->at[group];
     if (!vsr_is_primary(v)) return DUN_E_NOTPRIMARY;
     uint64_t *last = highest_request(admit, group, r);
-    bool in_order = rules_requests_keep_order();
+    bool in_order = RULE(REQUESTS_KEEP_ORDER);
     if (r->number <= *last && r->number != 0) {
         if (store_has_request(admit->shared->store, group, STORE_ORIGIN_BY_ID, r->origin_id,
                               r->number))

@@ -112,7 +112,7 @@ dun_err retention_report_receive(struct retention *r, uint32_t from, uint32_t gr
             lacks[ns] = LACKS_REPORTS;
         else if (store_refill_has_room(store, group, ns, &row.holding))
             lacks[ns] = last->lacks[ns] + 1;
-        last->refill_due |= rules_lack_is_refilled(lacks[ns] == LACKS_REPORTS);
+        last->refill_due |= RULE_IF(LACK_IS_REFILLED, lacks[ns] == LACKS_REPORTS);
     }
     memcpy(last->lacks, lacks, sizeof lacks);
     dun_blob_set(&last->bytes, mp_ok(&in) ? bytes : dun_slice("", 0));
@@ -160,7 +160,7 @@ void retention_begin_pass(const struct retention *r, uint32_t group, struct stor
     uint32_t quorum = vsr_roster(v)->quorum, count = 1;
     begin_own_pass(r, group, pass);
     pass->unapplied = vsr_head(v) != vsr_commit(v);
-    pass->alone = !rules_majority_decides_drop(quorum > 1 && retention_is_on(r));
+    pass->alone = !RULE_IF(MAJORITY_DECIDES_DROP, quorum > 1 && retention_is_on(r));
     if (pass->alone) return;
     struct store_horizon all[DUN_VOTERS_MAX][STORE_SHARES] = {0};
     uint64_t early_ms[DUN_VOTERS_MAX] = {DUN_IDEMPOTENCY_TTL_MS - pass->key_window_ms};

@@ -39,7 +39,7 @@ static void compare(struct retention *r)
                 "keeps_less name=%s setting=%s why=\"the other voters keep more history\" "
                 "remedy=\"give all voters the same value\"",
                 r->local->name, r->status.setting);
-    less = rules_smaller_voter_says_so(less);
+    less = RULE_IF(SMALLER_VOTER_SAYS_SO, less);
     replica_put(&r->shared->hold_less, r->shared->replicas.self, less);
     if (r->local->state.holds_less == less) return;
     r->local->state.holds_less = less;

@@ -173,7 +173,7 @@ struct dun_blob *retention_correct_publish(struct retention *r, struct dun_slice
 {
     struct store_op op;
     uint32_t count;
-    if (!rules_values_last_as_usual(r->differ || r->peers->namespaces_differ) ||
+    if (!RULE_IF(VALUES_LAST_AS_USUAL, r->differ || r->peers->namespaces_differ) ||
         !retention_is_on(r) || store_op_decode(bytes, &op) != DUN_OK)
         return NULL;
     const struct store_namespace *ns = store_ns(r->shared->store, op.publish.channel);

@@ -143,7 +143,7 @@ static void watch_change(struct voters *voters, const struct plan_peer *present)
     bool automatic = w->cause != CAUSE_OPERATOR;
     const char *why = automatic ? why_needless(voters, present) : NULL;
     if (why == NULL && w->type == WIRE_WISH_VOTERS &&
-        rules_candidate_fails(progress_stalled_ms(voters) >= STALLED_MS)) {
+        RULE_IF(CANDIDATE_FAILS, progress_stalled_ms(voters) >= STALLED_MS)) {
         note_failures(voters);
         struct plan plan = make_plan(voters, present);
         if (roster_same_names(&plan.names, &w->names)) return;

@@ -276,7 +276,7 @@ static void begin_change(struct voters *voters, const struct change *c, const st
         change_refuse(out, "busy", "another change has reached %u of %u groups; try again after it",
                       done, voters->groups->count);
     } else if (other == NULL && pending_is_overtaken(voters, c->id) &&
-               rules_overtaken_ends(may_follow(c, &out->present))) {
+               RULE_IF(OVERTAKEN_ENDS, !may_follow(c, &out->present))) {
         bool is_current = vsr_works(voters->groups->at[0]) && survey_is_settled(voters);
         change_refuse(out, is_current ? "overtaken" : "busy",
                       "another change came first; `dunlin voters list` shows its result");

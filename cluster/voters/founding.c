@@ -50,8 +50,7 @@ static enum vsr_founding founding_now(const struct voters *voters)
         misses_history(voters, false) || identity_expects_history(voters->identity))
         return VSR_FOUNDS_NOTHING;
     if (survivors) return VSR_FOUNDS_GROUPS;
-    if (voters->local->config.existing && rules_existing_founds_nothing())
-        return VSR_FOUNDS_NOTHING;
+    if (voters->local->config.existing && RULE(EXISTING_FOUNDS_NOTHING)) return VSR_FOUNDS_NOTHING;
     return VSR_FOUNDS_CLUSTER;
 }
 
@@ -97,7 +96,7 @@ void founding_draw_id(struct voters *voters, uint64_t era)
     char older[DUN_NAME_MAX + 1];
     uint32_t level = voters->local->state.level_max;
     while (level > FORMAT_LEVEL_0_3 && releases_find_older(voters->peers, level, older) &&
-           rules_level_waits_for_all())
+           RULE(LEVEL_WAITS_FOR_ALL))
         level--;
     uint64_t random = dun_prng_next(&voters->shared->prng);
     identity_take_id(voters->identity, format_make_cluster_id(era, random, level));

@@ -34,7 +34,7 @@ bool past_voters_has(const struct past_voters *past, const char *name)
 void intent_end(struct intent *intent, uint64_t id, enum change_outcome outcome)
 {
     if (id == intent->id) memset(intent, 0, offsetof(struct intent, count));
-    if (outcome == OUTCOME_UNKNOWN || !rules_change_ends_once()) return;
+    if (outcome == OUTCOME_UNKNOWN || !RULE(CHANGE_ENDS_ONCE)) return;
     if (intent->ended_count < INTENT_ENDED_MAX) intent->ended_count++;
     memmove(intent->ended + 1, intent->ended, (intent->ended_count - 1) * sizeof intent->ended[0]);
     intent->ended[0].id = id;

@@ -10,7 +10,7 @@ enum { REQUEST_MS = 10000 }; /* outlasts a change of the primary */
 bool level_is_known_to_all(const struct peers *peers, uint32_t level, struct change_verdict *out)
 {
     char name[DUN_NAME_MAX + 1];
-    if (!releases_find_older(peers, level, name) || !rules_level_waits_for_all()) return true;
+    if (!releases_find_older(peers, level, name) || !RULE(LEVEL_WAITS_FOR_ALL)) return true;
     return change_refuse(out, "old_voter", "%s runs an older release; upgrade all peers first",
                          name);
 }

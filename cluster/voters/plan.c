@@ -17,7 +17,7 @@ static int share_with(struct storage_tally t, uint32_t mode)
 
 bool storage_weakens(struct storage_tally before, struct storage_tally after)
 {
-    if (share_with(after, STORAGE_MEMORY) == 0 || !rules_storage_counts()) return false;
+    if (share_with(after, STORAGE_MEMORY) == 0 || !RULE(STORAGE_COUNTS)) return false;
     return share_with(after, STORAGE_BACKGROUND) < share_with(before, STORAGE_BACKGROUND) ||
            share_with(after, STORAGE_ALWAYS) < share_with(before, STORAGE_ALWAYS);
 }

@@ -53,7 +53,7 @@ static bool may_change_names(const struct voters *voters)
         storing += stores;
     }
     return storing >= w->names.quorum &&
-           rules_change_may_seal(vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT));
+           !RULE_IF(SEAL_AWAITS_RECORD, vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT));
 }
 
 /* Returns NULL if @group is to keep its members' names. */

@@ -66,7 +66,7 @@ bool seat_is_open(const struct voters *voters, struct node_status *s)
 {
     const struct change_status *c = &s->change;
     if (voters->local->was_ready || voters->local->state.voters_wanted == 0 ||
-        !rules_ready_needs_seats())
+        !RULE(READY_NEEDS_SEATS))
         return false;
     if (voter_names_has(&c->names, voters->local->name)) {
         if (votes_in_all_groups(voters)) return false;

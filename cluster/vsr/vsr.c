@@ -300,7 +300,7 @@ static dun_err append_op(struct vsr *v, struct dun_slice op, struct dun_blob *bl
     DUN_ASSERT(op.len > 0);
     struct vsr_shared *shared = v->shared;
     if (!vsr_is_primary(v) || vsr_handover_pending(v) || !shared->contact) return DUN_E_NOTPRIMARY;
-    if ((v->sealing && rules_seal_ends_log()) || vsr_copying(v) || vsr_fenced(v) ||
+    if ((v->sealing && RULE(SEAL_ENDS_LOG)) || vsr_copying(v) || vsr_fenced(v) ||
         v->loss != VSR_LOSS_NONE)
         return DUN_E_NOTPRIMARY;
     if (v->log.head - vsr_decided(v) >= shared->max_inflight ||
@@ -453,7 +453,7 @@ static bool same_config(const struct vsr *v, const struct vsr_peer *p)
 /* Only for the fault vote_is_no_promise. */
 static void break_promise(struct vsr *v, const struct vsr_peer *p)
 {
-    if (rules_vote_is_promise() || !vsr_promised(v) || !vsr_has_memory(v) ||
+    if (RULE(VOTE_IS_PROMISE) || !vsr_promised(v) || !vsr_has_memory(v) ||
         v->fetch.kind != VSR_FETCH_NONE || vsr_config_cmp(p->view, v->log_view) != 0)
         return;
     v->view = v->log_view;

@@ -74,7 +74,7 @@ void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms)
 
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms)
 {
-    if (time_ms != 0 && time_ms < v->entry_ms && rules_clock_forgets_cut_entries()) {
+    if (time_ms != 0 && time_ms < v->entry_ms && RULE(CLOCK_FORGETS_CUT_ENTRIES)) {
         const struct vsr_log *log = &v->log;
         uint64_t last_ms =
             log->head >= log->first ? vsr_log_at(log, log->head)->time_ms : log->before_ms;
@@ -124,7 +124,7 @@ void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
         /* A new primary does not set the group's clock back by the time that a frame travels. */
         bool just_late = v->fetch.kind == VSR_FETCH_START && !v->clock_unsure &&
                          source_ms + CLOCK_DELAY_MS >= vsr_clock(v);
-        if (source_ms > vsr_clock(v) || (!just_late && rules_copy_sets_clock_back()))
+        if (source_ms > vsr_clock(v) || (!just_late && RULE(COPY_SETS_CLOCK_BACK)))
             vsr_clock_follow(v, source_ms);
         be_sure(v);
     } else if (!vsr_has_memory(v)) {
@@ -138,7 +138,7 @@ void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
 static bool counts_our_time(const struct vsr *v, const struct vsr_peer *p)
 {
     bool voted = p->view.era == v->log_view.era && p->log_view.era == v->lineage.era;
-    if (p->log_view.era != v->log_view.era && !rules_era_inherits_clock(voted)) return false;
+    if (p->log_view.era != v->log_view.era && !RULE_IF(ERA_INHERITS_CLOCK, voted)) return false;
     bool same_view = !p->seed && vsr_view_cmp(p->log_view, v->chosen_log_view) >= 0;
     return !rules_clock_is_outdated(same_view, p->commit, v->log.head);
 }
@@ -155,7 +155,7 @@ static uint64_t agreed_ms(const struct vsr *v)
         if (!p->valid || p->clock_ms == 0) continue;
         uint64_t ms = p->clock_ms + (shared->now_ms - p->state_ms);
         if (!is_guess(v, p->clock_unsure, p->head) && counts_our_time(v, p)) return ms;
-        if (!rules_guess_counts(shared->fresh[i])) continue;
+        if (RULE_IF(GUESS_IS_IGNORED, !shared->fresh[i])) continue;
         if (p->status != VSR_RECOVERING && ms > informed_ms) informed_ms = ms;
         uint32_t at = count++;
         for (; at > 0 && guesses[at - 1] < ms; at--)
@@ -210,7 +210,7 @@ static void turn_towards_wall(struct vsr *v)
 void vsr_clock_tick(struct vsr *v)
 {
     if (v->clock_ms != 0 && v->shared->now_ms - v->clock_at_ms >= CLOCK_TURN_MS &&
-        rules_idle_clock_turns())
+        RULE(IDLE_CLOCK_TURNS))
         turn_towards_wall(v);
 }
 

@@ -202,7 +202,7 @@ static bool fence(struct vsr *v, uint32_t from, const struct wire_frame *f)
     const struct replicas *r = &shared->replicas;
     if (dun_id_is_none(shared->cluster) || !vsr_has_memory(v) || vsr_promised(v) || v->seed ||
         f->seed || f->type != WIRE_ROSTER || !prevails(v, f) ||
-        !roster_is_member(&f->roster, r->names[from], r->ids[from]) || !rules_later_era_fences())
+        !roster_is_member(&f->roster, r->names[from], r->ids[from]) || !RULE(LATER_ERA_FENCES))
         return false;
     v->fenced = true;
     shared->fenced_ms = shared->now_ms;

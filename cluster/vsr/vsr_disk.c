@@ -157,7 +157,7 @@ void vsr_disk_replaced(struct vsr *v)
 /* Has something other than an append happened that the journal does not know of yet? */
 static bool has_news(const struct vsr *v)
 {
-    return (!state_is_noted(v) || v->log.cut_to != UINT64_MAX) && rules_view_waits_for_sync() &&
+    return (!state_is_noted(v) || v->log.cut_to != UINT64_MAX) && RULE(VIEW_WAITS_FOR_SYNC) &&
            vsr_waits_for_disk(v);
 }
 
@@ -239,7 +239,7 @@ dun_err vsr_disk_load(struct vsr *v)
     load_restore(v, &found, &s);
     if (found.seed) {
         /* The promises of the old id end with it. */
-        s.seed = s.log_view.era != 0 && rules_seed_has_no_view();
+        s.seed = s.log_view.era != 0 && RULE(SEED_HAS_NO_VIEW);
         if (s.seed) s.log_view.num -= vsr_view_number(s.log_view);
         s.view = s.log_view;
         if (found.restored && s.seed) rename_members(v, &s.roster);

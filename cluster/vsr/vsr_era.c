@@ -40,7 +40,7 @@ static bool seat_empty(const struct vsr *v, uint32_t seat)
     /* Nobody copies a seed. So a member that has yet to enter our configuration is stuck outside it. */
     bool stuck = v->seed && (p->would_vote || p->status == VSR_RECOVERING) &&
                  vsr_config_cmp(p->log_view, v->log_view) < 0 &&
-                 rules_seed_gives_up_seat(p->log_view.era == v->log_view.era);
+                 (p->log_view.era == v->log_view.era || RULE(SEED_GIVES_UP_SEAT));
     bool void_vote = p->status == VSR_RECOVERING && vsr_vote_is_void(p->view) &&
                      v->log_view.era == shared->cluster.hi;
     void_vote |= vsr_voids_vote_of(v, p);
@@ -169,8 +169,8 @@ static bool all_voted(const struct vsr *v)
         votes +=
             slot == r->self || (voted(v, slot) && dun_id_equal(r->ids[slot], v->proposal.ids[k]));
     }
-    if (votes < (rules_era_needs_listed() ? listed : v->proposal.quorum)) return false;
-    if (vsr_waited_ms(v->shared, v->era_ms) >= ERA_LEARNERS_MS || !rules_era_needs_listed())
+    if (votes < (RULE(ERA_NEEDS_LISTED) ? listed : v->proposal.quorum)) return false;
+    if (vsr_waited_ms(v->shared, v->era_ms) >= ERA_LEARNERS_MS || !RULE(ERA_NEEDS_LISTED))
         return true;
     for (uint32_t i = 0; i < r->count; i++)
         if (replica_in(v->shared->answering, i) && has_our_history(v, i) && !voted(v, i))
@@ -209,7 +209,7 @@ void vsr_era_start(struct vsr *v)
 {
     DUN_ASSERT(vsr_era_ours(v));
     bool first = !vsr_has_memory(v),
-         loss = v->from_seed ? rules_seed_needs_epoch() : !nothing_lost(v);
+         loss = v->from_seed ? RULE(SEED_NEEDS_EPOCH) : !nothing_lost(v);
     if (first && v->log_view.era == 0) {
         if (!may_found(v)) return; /* a history has come in sight since the proposal */
         if (v->shared->founding == VSR_FOUNDS_CLUSTER) {
@@ -274,7 +274,7 @@ static uint64_t fill_seats(const struct vsr *v, const struct roster *names, bool
         bool present = slot == shared->replicas.self || willing || (!lost && heard(v, slot));
         out->ids[k] = present ? shared->replicas.ids[slot] : (struct dun_id){0, 0};
         if (present || (vacant && !shared->fresh[slot])) continue;
-        if (!rules_era_needs_listed() && lost)
+        if (!RULE(ERA_NEEDS_LISTED) && lost)
             out->ids[k] = names->ids[k];
         else
             missing |= replica_bit(slot);
@@ -365,7 +365,7 @@ void vsr_era_tick(struct vsr *v)
 void vsr_era_answer_loss(struct vsr *v, struct vsr_peer *p)
 {
     if (!p->found_loss || p->log_view.era != v->log_view.era || !vsr_is_primary(v) ||
-        p->epoch_op != 0 || !rules_loss_changes_epoch())
+        p->epoch_op != 0 || !RULE(LOSS_CHANGES_EPOCH))
         return;
     struct store_op op = {.type = STORE_OP_EPOCH, .epoch.epoch = new_era(v)};
     struct dun_buf b = {0};
@@ -382,7 +382,7 @@ void vsr_era_answer_loss(struct vsr *v, struct vsr_peer *p)
 bool vsr_holds_loss(const struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
-    if (v->loss == VSR_LOSS_TOLD || !rules_loss_changes_epoch()) return false;
+    if (v->loss == VSR_LOSS_TOLD || !RULE(LOSS_CHANGES_EPOCH)) return false;
     if (v->loss == VSR_LOSS_NONE) /* then it may not have been compared yet */
         return vsr_has_memory(v) && !vsr_era_lost(v) && !vsr_fenced(v) &&
                (!vsr_works(v) || vsr_fetching(v));

@@ -233,7 +233,7 @@ static inline bool vsr_is_first_config(const struct vsr_shared *shared, struct v
  * founding needs the vote of ours' founder, who has state and refuses. */
 static inline bool vsr_vote_is_void(struct vsr_view view)
 {
-    return vsr_view_config(view) == 1 && rules_founding_vote_is_void();
+    return vsr_view_config(view) == 1 && RULE(FOUNDING_VOTE_IS_VOID);
 }
 
 /* May the group still enter the first view of its cluster? */

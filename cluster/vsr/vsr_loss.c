@@ -74,7 +74,7 @@ bool vsr_loss_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
     bool was_excluded = p->excluded;
     bool same_view = !f->seed && vsr_view_cmp(f->log_view, v->log_view) == 0;
     bool from_primary = same_view && f->status == VSR_NORMAL && vsr_primary_of(v, f->view) == from;
-    p->differs = f->found_loss || (rules_logs_are_compared() && differs(v, f));
+    p->differs = f->found_loss || (RULE(LOGS_ARE_COMPARED) && differs(v, f));
     if (p->differs && from_primary && !f->found_loss) vsr_loss_found(v, from);
     /* Of two backups in one view, neither can tell which is right. */
     p->excluded = f->found_loss || (p->differs && (!same_view || leads(v)));

@@ -27,7 +27,7 @@ static uint64_t held_by(const struct vsr *v, uint64_t members, uint32_t quorum)
     uint64_t heads[REPLICA_SLOTS];
     uint32_t count = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
-        if (!rules_ack_counts(replica_in(members, i))) continue;
+        if (RULE_IF(ONLY_MEMBERS_ACK, !replica_in(members, i))) continue;
         uint64_t head = i == shared->replicas.self ? rules_primary_holds(vsr_held(v), v->log.head)
                                                    : v->peers[i].ack;
         uint32_t at = count++;
@@ -42,7 +42,7 @@ static uint64_t quorum_head(const struct vsr *v)
 {
     DUN_ASSERT(vsr_is_primary(v));
     struct roster next;
-    if (rules_old_members_seal() || !vsr_seal_at_head(v, &next))
+    if (RULE(OLD_MEMBERS_SEAL) || !vsr_seal_at_head(v, &next))
         return held_by(v, v->members, rules_commit_quorum(v->roster.quorum));
     uint64_t members = 0;
     for (uint32_t k = 0; k < next.count; k++)
@@ -106,7 +106,8 @@ void vsr_note_synced(struct vsr *v, uint32_t from, const struct wire_frame *f)
 void vsr_backup_commit(struct vsr *v, uint64_t known)
 {
     DUN_ASSERT(v->status == VSR_NORMAL);
-    bool quorum = rules_backup_commits(v->roster.quorum) && rules_own_copy_counts(vsr_is_member(v));
+    bool quorum =
+        rules_backup_commits(v->roster.quorum) && (vsr_is_member(v) || !RULE(LEARNER_WAITS));
     const struct vsr_peer *primary = &v->peers[vsr_primary(v)];
     bool told = rules_view_counts(primary->synced_view, v->view);
     uint64_t twice = quorum ? rules_two_copies(vsr_held(v), told ? primary->synced_op : 0) : 0;

@@ -95,7 +95,7 @@ static bool overtakes_vote(struct vsr_view config, struct vsr_view vote, struct 
 {
     return vote.era > config.era && config.era == voters_log.era &&
            vsr_config_cmp(config, voters_log) > 0 &&
-           rules_overtaken_vote_is_void(vsr_view_config(config) >= vsr_view_config(vote));
+           RULE_IF(OVERTAKEN_VOTE_IS_VOID, vsr_view_config(config) >= vsr_view_config(vote));
 }
 
 bool vsr_voids_our_vote(const struct vsr *v, uint32_t from, const struct wire_frame *f)

@@ -43,7 +43,7 @@ void vsr_restore_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
     if (v->restore == VSR_RESTORE_NONE || f->restored || f->type != WIRE_ROSTER) return;
     bool done = v->restore_era != 0 && f->log_view.era >= v->restore_era;
     bool overruled = v->restore == VSR_RESTORE_COPY ? v->peers[from].named : hears_quorum_of(v, f);
-    if (!done && rules_restore_stands(overruled)) return;
+    if (!done && RULE_IF(RESTORE_STANDS, !overruled)) return;
     bool begins_with_ours = f->lineage.era == v->log_view.era && f->lineage.op == v->commit;
     if (!done && !begins_with_ours && v->restore == VSR_RESTORE_BACKUP &&
         !v->shared->restore_overruled) {

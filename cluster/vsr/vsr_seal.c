@@ -31,7 +31,8 @@ void vsr_members_match(struct vsr *v)
     for (uint32_t k = 0; k < v->roster.count; k++) {
         struct dun_id id = v->roster.ids[k];
         bool same_id = dun_id_equal(id, v->shared->replicas.ids[v->slots[k]]);
-        if (!dun_id_is_none(id) && rules_id_counts(same_id)) v->members |= replica_bit(v->slots[k]);
+        if (!dun_id_is_none(id) && (same_id || !RULE(MEMBER_NEEDS_ID)))
+            v->members |= replica_bit(v->slots[k]);
     }
     v->members &= ~replica_bit(REPLICA_NONE);
 }
@@ -180,7 +181,7 @@ void vsr_seal_finish(struct vsr *v)
     vsr_log_truncate(&v->log, v->commit);
     if (!roster_same_names(&roster, &v->roster)) vsr_choose(v, view);
     vsr_config_enter(v, &roster, view, v->log_view);
-    v->silent = was_member && !vsr_is_member(v) && !rules_leaver_stays();
+    v->silent = was_member && !vsr_is_member(v) && !RULE(LEAVER_STAYS);
 }
 
 void vsr_config_enter(struct vsr *v, const struct roster *roster, struct vsr_view view,

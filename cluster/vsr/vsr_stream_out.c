@@ -121,7 +121,7 @@ uint64_t vsr_stream_out_needs(const struct vsr *v)
 static bool next_op(void *ctx, uint64_t *time_ms, struct dun_slice *op)
 {
     struct vsr_stream_out *o = ctx;
-    if (o->next_op > o->group->commit || !rules_stream_has_log()) return false;
+    if (o->next_op > o->group->commit || !RULE(STREAM_HAS_LOG)) return false;
     const struct vsr_entry *e = vsr_log_at(&o->group->log, o->next_op++);
     *time_ms = e->time_ms;
     *op = dun_blob_slice(e->op);
@@ -143,13 +143,13 @@ static size_t begin(struct vsr_stream_out *o)
 static bool make_chunks(struct vsr_stream_out *o)
 {
     struct vsr *v = o->group;
-    if (o->next_op < v->log.first && rules_stream_has_log()) return false;
+    if (o->next_op < v->log.first && RULE(STREAM_HAS_LOG)) return false;
     do {
         struct dun_blob *b =
             store_stream_out_next(o->writer, &(struct store_stream_log){next_op, o});
         *slot(o, o->made++) = b;
         v->shared->snapshot_bytes += b->len;
-    } while (!rules_stream_in_steps() && !ended(o) && o->made - o->acked < VSR_STREAM_WINDOW);
+    } while (!RULE(STREAM_IN_STEPS) && !ended(o) && o->made - o->acked < VSR_STREAM_WINDOW);
     return true;
 }
 

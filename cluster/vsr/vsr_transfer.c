@@ -63,7 +63,7 @@ static bool adopt_stream(struct vsr *v)
 /* Only for the fault skip_staging: enters the view before its log has arrived. */
 static bool skip_staging(struct vsr *v, uint64_t kept)
 {
-    if (rules_log_comes_whole() || v->fetch.kind != VSR_FETCH_JOIN) return false;
+    if (RULE(LOG_COMES_WHOLE) || v->fetch.kind != VSR_FETCH_JOIN) return false;
     struct vsr_view view = v->fetch.view;
     vsr_fetch_stop(v);
     vsr_log_truncate(&v->log, kept);
@@ -127,7 +127,7 @@ void vsr_fetch_tick(struct vsr *v)
         vsr_fetch_stop(v); /* PREPAREs have filled the hole */
         vsr_stream_in_drop(v);
     }
-    if (t->kind != VSR_FETCH_NONE && rules_fetch_watches_link()) watch_link(v);
+    if (t->kind != VSR_FETCH_NONE && RULE(FETCH_WATCHES_LINK)) watch_link(v);
     if (t->kind == VSR_FETCH_NONE || vsr_waited_ms(v->shared, t->sent_ms) < VSR_FETCH_MS) return;
     if (t->kind == VSR_FETCH_APPEND && v->log.head > t->asked_head && !t->snapshot) {
         /* PREPAREs are filling it, and a copy would only delay them. */
@@ -242,7 +242,7 @@ void vsr_fetch_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     const struct vsr_fetch *t = &v->fetch;
     if (t->kind == VSR_FETCH_NONE || from != t->peer) return;
-    if (!source_unchanged(t, f) && rules_fetch_follows_view()) vsr_fetch_stop(v);
+    if (!source_unchanged(t, f) && RULE(FETCH_FOLLOWS_VIEW)) vsr_fetch_stop(v);
 }
 
 /* Does this answer come from the peer of our fetch, and in the same view as before? */
@@ -293,7 +293,7 @@ static void finish(struct vsr *v)
     DUN_ASSERT(v->fetch.stage.head >= v->fetch.target);
     struct vsr_fetch *t = &v->fetch;
     bool installs = t->snapshot && !overtaken(v, t->snap_op);
-    if (installs && t->log_view.era == v->log_view.era && rules_logs_are_compared() &&
+    if (installs && t->log_view.era == v->log_view.era && RULE(LOGS_ARE_COMPARED) &&
         store_stream_in_contradicts(v->stream_in->reader, v->group)) {
         vsr_loss_found(v, t->peer);
         return;

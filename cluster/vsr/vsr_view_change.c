@@ -129,7 +129,7 @@ static void insert_epoch(struct vsr *v, uint64_t after)
     DUN_ASSERT(after == v->commit);
     if (!rules_loss_needs_epoch(store_group_epoch(v->shared->store, v->group))) return;
     struct store_op op = {.type = STORE_OP_EPOCH};
-    if (!rules_epoch_before_tail()) after = v->log.head;
+    if (!RULE(EPOCH_BEFORE_TAIL)) after = v->log.head;
     op.epoch.epoch = v->view.era;
     struct dun_buf b = {0};
     store_op_encode(&op, &b);

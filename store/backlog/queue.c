@@ -142,7 +142,7 @@ static void lose(struct backlogs *all, struct backlog_queue *q, uint64_t seq,
         seq > backlog_low(b) &&
         (b->is_export || !store_is_expired(e->msg->time_ms, store_msg_lifetime_ms(e->msg),
                                            store_group_now(all->group)));
-    if (rules_loss_is_noted(is_owed)) backlog_lacks(all, b, seq);
+    if (RULE_IF(LOSS_IS_NOTED, is_owed)) backlog_lacks(all, b, seq);
     /* Only the holder of an export knows whether Kafka has the message, and it reports the loss. */
     if (is_owed && why != STORE_LOSS_CAUSES && !b->is_export) {
         losses->count[why] += !e->was_lost;
@@ -208,7 +208,7 @@ void backlogs_left_history(struct backlogs *all, const struct store_channel *c,
     struct msg_entry *e = msg_set_find(backlogs_messages(all, c->ns), m->seq);
     if (e == NULL || e->msg != m) return;
     set_alone(all, c->ns, e, true);
-    if (!rules_backlog_outlasts_history()) lose_everywhere(all, m, STORE_LOSS_CAUSES);
+    if (!RULE(BACKLOG_OUTLASTS_HISTORY)) lose_everywhere(all, m, STORE_LOSS_CAUSES);
 }
 
 void backlogs_return_to_history(struct backlogs *all, uint8_t ns, struct msg_entry *e)

@@ -290,7 +290,7 @@ bool journal_has_messages(const struct journal *j, uint32_t group)
 
 void journal_set_aside(struct journal *j, const char *reason)
 {
-    if (j->aside_asked || !rules_files_are_set_aside()) return;
+    if (j->aside_asked || !RULE(FILES_ARE_SET_ASIDE)) return;
     j->aside_asked = j->log_due = true;
     j->aside_reason = reason;
 }
@@ -367,7 +367,7 @@ void journal_replaced(struct journal *j, uint32_t group, uint64_t commit)
 
 bool journal_binds(const struct journal *j)
 {
-    if (!rules_clean_mark_goes() && !j->config.always) return false;
+    if (!RULE(CLEAN_MARK_GOES) && !j->config.always) return false;
     return j->complete || j->complete_in_flight || journal_will_be_complete(j);
 }
 
@@ -378,15 +378,15 @@ static bool settled(const struct journal_group *g)
 
 bool journal_settled(const struct journal *j, uint32_t group)
 {
-    return !journal_binds(j) || settled(&j->groups[group]) || !rules_view_waits_for_sync();
+    return !journal_binds(j) || settled(&j->groups[group]) || !RULE(VIEW_WAITS_FOR_SYNC);
 }
 
 uint64_t journal_durable(const struct journal *j, uint32_t group)
 {
     const struct journal_group *g = &j->groups[group];
-    if (!journal_binds(j) || !rules_ack_waits_for_sync()) return UINT64_MAX;
+    if (!journal_binds(j) || !RULE(ACK_WAITS_FOR_SYNC)) return UINT64_MAX;
     if (settled(g)) return g->durable_head;
-    return rules_view_waits_for_sync() ? 0 : UINT64_MAX;
+    return RULE(VIEW_WAITS_FOR_SYNC) ? 0 : UINT64_MAX;
 }
 
 bool journal_backlogged(const struct journal *j)

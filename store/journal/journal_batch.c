@@ -76,7 +76,7 @@ static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, ui
         write_numbers(j, b, JOURNAL_BASE, (uint64_t[]){group, s->number, s->op, s->checksum});
         g->base_segment = journal_last_segment(j);
     }
-    if (!rules_commit_follows_log()) write_commit(j, group, b, wall_ms);
+    if (!RULE(COMMIT_FOLLOWS_LOG)) write_commit(j, group, b, wall_ms);
     if (g->cut_due || g->logged_head < g->tail.head) write_ops(j, group, b);
     if (g->state_due) {
         size_t start = journal_record_begin(b, JOURNAL_STATE);
@@ -200,8 +200,7 @@ static void write_log(struct journal *j, uint64_t wall_ms)
         journal_add_io(j, JOURNAL_IO_SYNC_DIRECTORY, head_file, 0, NULL);
     write_groups(j, &b, wall_ms);
     drop_segments(j);
-    j->complete_in_flight =
-        journal_will_be_complete(j) || (j->complete && !rules_clean_mark_goes());
+    j->complete_in_flight = journal_will_be_complete(j) || (j->complete && !RULE(CLEAN_MARK_GOES));
     struct journal_end end = {++j->last_batch,  j->id,          j->complete_in_flight,
                               j->first_segment, j->group_count, "",
                               j->cluster};
@@ -414,7 +413,7 @@ static void begin_rewrite(struct journal *j)
 
 void journal_files_lost(struct journal *j)
 {
-    if (!rules_lost_files_are_rewritten()) return;
+    if (!RULE(LOST_FILES_ARE_REWRITTEN)) return;
     j->rewrite_due = true;
     if (!j->lanes[JOURNAL_LANE_LOG].in_flight) begin_rewrite(j);
 }

@@ -72,8 +72,8 @@ static enum journal_verdict verdict_of(const struct journal_config *c, const str
     if (c->discard) return JOURNAL_EMPTY;
     if (s->damaged) return JOURNAL_DAMAGED;
     if (s->last.end.batch == 0) return JOURNAL_EMPTY;
-    return rules_files_keep_id(s->last.end.complete && !c->restored) ? JOURNAL_COMPLETE
-                                                                     : JOURNAL_SHORT;
+    return RULE_IF(ID_NEEDS_WHOLE_FILES, !s->last.end.complete || c->restored) ? JOURNAL_SHORT
+                                                                               : JOURNAL_COMPLETE;
 }
 
 static void go_on(struct journal *j, const struct journal_scan *s, struct journal_report *report)

@@ -254,7 +254,7 @@ static void pass_hole(struct replay *p, const struct journal_run *run)
          i++) {
         struct journal_group *g = &p->journal->groups[i];
         if (!follows_base(&p->scan->last.bases[i], run->segment, run->offset)) continue;
-        if (!rules_hole_makes_suspects()) continue;
+        if (!RULE(HOLE_MAKES_SUSPECTS)) continue;
         p->suspect[i] = true;
         p->ended[i] |= large && (!hole->same_id || journal_state_is_seed(dun_buf_view(&g->state)));
         if (!large && !tail_changes_state(g)) continue;

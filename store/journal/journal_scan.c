@@ -238,7 +238,7 @@ static void judge(struct journal_scan *s, const struct pass *p)
         journal_scan_damage(s, "head", 0,
                             s->has_head ? "both slots are bad" : "the file is missing");
     } else if (promised == 0) {
-        if (rules_promised_end_is_needed() || last == 0)
+        if (RULE(PROMISED_END_IS_NEEDED) || last == 0)
             journal_scan_damage(s, c->name, c->record_offset, c->why);
     } else if (p->good_slots == 1 && last == promised) {
         journal_scan_damage(s, "head", spare, "a slot is bad");

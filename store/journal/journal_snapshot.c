@@ -102,7 +102,7 @@ static void finish(struct journal_writer *w)
     journal_cluster_write(&b, j->cluster);
     journal_record_end(&b, start, journal_format(w->journal), &w->made.checksum);
     append(w, &b);
-    if (rules_sync_before_rename()) add_io(w, JOURNAL_IO_SYNC);
+    if (RULE(SYNC_BEFORE_RENAME)) add_io(w, JOURNAL_IO_SYNC);
     if (!j->repairing) add_io(w, JOURNAL_IO_RENAME);
     store_stream_out_destroy(w->stream);
     dun_buf_deinit(&w->blank);

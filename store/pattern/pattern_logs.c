@@ -141,7 +141,7 @@ void pattern_logs_resync(struct pattern_logs *p, uint32_t group)
 {
     struct progress *at = &p->groups[group];
     const struct store_group *g = &p->store->groups[group];
-    if (at->epoch != g->epoch_floor || rules_patterns_begin_anew(at->position != tree_head(g)))
+    if (at->epoch != g->epoch_floor || RULE_IF(PATTERNS_BEGIN_ANEW, at->position != tree_head(g)))
         begin_anew(at, g->epoch_floor, tree_head(g));
     at->position = tree_head(g);
 }
@@ -208,7 +208,7 @@ void pattern_logs_add(struct pattern_logs *p, const struct store_msg *m)
     /* A resync reads the store, which may be ahead of the commits that this thread has had. */
     bool is_past = m->epoch == at->epoch ? m->seq <= at->position : m->epoch < at->epoch;
     if (at->open == 0 || is_past) return;
-    if (m->epoch != at->epoch || rules_patterns_begin_anew(m->seq != at->position + 1))
+    if (m->epoch != at->epoch || RULE_IF(PATTERNS_BEGIN_ANEW, m->seq != at->position + 1))
         begin_anew(at, m->epoch, m->seq - 1);
     at->position = m->seq;
     pattern_trie_match(&p->trie, channel, append_alias, &(struct commit){p, m});

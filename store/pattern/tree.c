@@ -20,7 +20,7 @@ struct dun_slice tree_mark_above(uint8_t text[DUN_CHANNEL_MAX], size_t len)
         len -= 2;
     else if (len == DUN_CHANNEL_MAX)
         len--;
-    while (len > root_len && (text[len - 1] != '/' || !rules_marks_are_local()))
+    while (len > root_len && (text[len - 1] != '/' || !RULE(MARKS_ARE_LOCAL)))
         len--;
     text[len] = '#';
     return dun_slice(text, len + 1);

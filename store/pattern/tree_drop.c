@@ -8,7 +8,7 @@ void tree_drop(struct store *s, struct store_group *g, struct store_channel *c)
     uint8_t text[DUN_CHANNEL_MAX];
     uint64_t seq = c->seq;
     if (tree_is_root_mark(c)) return;
-    bool marks = rules_drop_leaves_mark(seq == tree_head(g));
+    bool marks = seq == tree_head(g) || RULE(DROP_LEAVES_MARK);
     memcpy(text, c->name, c->name_len);
     struct dun_slice name = tree_mark_above(text, c->name_len);
     store_group_remove(g, c);

@@ -243,8 +243,8 @@ static void search_losses(struct search *s)
          (c = next_match(s, TREE_LOST, w->result.first_seq - 1)) != NULL;) {
         bool made_up = w->range.round == LOG_ROUND_NEWEST && newest_of(s->group, c) != NULL;
         if (made_up || !concerns_reader(s, c)) continue;
-        if (!rules_walk_sees_drop(tree_is_mark(c) && c->active_ms > w->begun_ms)) continue;
-        if (rules_gap_comes_first(store_channel_floor(c) <= w->result.seq)) note_loss(w, c);
+        if (!RULE(WALK_SEES_DROP) && tree_is_mark(c) && c->active_ms > w->begun_ms) continue;
+        if (RULE(GAP_COMES_FIRST) || store_channel_floor(c) <= w->result.seq) note_loss(w, c);
     }
     if (s->ended || w->result.first_seq > w->loss_max) w->phase = PHASE_DONE;
 }
@@ -387,7 +387,7 @@ static struct store_msg *choose_for_round(struct search *s, const struct store_c
     struct store_msg *value = store_value_shown(s->group, c);
     if (value == NULL || value->seq <= w->range.after)
         return w->range.round == LOG_ROUND_CHANGES ? change_of(s, c, lost) : NULL;
-    if (!rules_value_is_too_new(value->seq > w->range.last)) return value;
+    if (!RULE_IF(VALUE_IS_TOO_NEW, value->seq > w->range.last)) return value;
     const struct store_msg *oldest = c->count != 0 ? store_channel_at(c, 0) : value;
     bool is_new =
         oldest->prev_guessed && oldest->seq > w->range.last; /* so it has replaced nothing */

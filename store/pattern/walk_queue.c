@@ -261,7 +261,7 @@ static void answer(struct walk_queue *q, struct walk_question *x, struct reader 
     if (page.position.seq == x->range.last) page.position.seq = r->last;
     for (uint32_t i = 0; i < x->page.count; i++) {
         struct store_msg *m = x->page.msgs[i];
-        if (r->exact || !rules_value_is_too_new(m->seq > r->last))
+        if (r->exact || !RULE_IF(VALUE_IS_TOO_NEW, m->seq > r->last))
             page.msgs[page.count++] = m;
         else if (page.position.seq < m->seq)
             page.position.seq = m->seq;

@@ -115,7 +115,7 @@ uint64_t store_holds_ask(const struct store *s, const struct store_group *g,
     bool wanted = hold != NULL
                       ? hold->end_ms < g->holds.now_ms + RENEW_MS
                       : g->holds.bytes < s->max_memory / STORE_HOLDS_SHARE / s->replicated_count;
-    if (!rules_channel_is_held(wanted) || requests->len >= REQUESTS_BYTES_MAX) return epoch;
+    if (!RULE_IF(CHANNEL_IS_HELD, wanted) || requests->len >= REQUESTS_BYTES_MAX) return epoch;
     bool at_risk = c == NULL && hold == NULL;
     mp_write_uint(requests, key.slot);
     mp_write_uint(requests, key.tag);

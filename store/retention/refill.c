@@ -62,7 +62,7 @@ struct store_refill *store_refill_create(struct store *s, uint32_t group,
                                .number = backlogs_begin_refill(s->groups[group].backlogs),
                                .copies_owed = s->copies_owed};
     store_walk_begin(&r->walk, &s->groups[group], s->namespace_count,
-                     r->copies_owed && rules_refill_has_owed());
+                     r->copies_owed && RULE(REFILL_HAS_OWED));
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
         r->wanted[ns] = wanted[ns];
         if (wanted[ns]) continue;

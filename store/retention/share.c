@@ -54,7 +54,7 @@ void store_share_enter(struct store_group *g, struct store_channel *c)
 
 static bool may_be_dropped(const struct store_channel *c)
 {
-    return !rules_value_keeps_channel(c->valued) && !tree_is_root_mark(c) &&
+    return !RULE_IF(VALUE_KEEPS_CHANNEL, c->valued) && !tree_is_root_mark(c) &&
            !dun_slice_starts(store_channel_name(c), STORE_GENERATION_PREFIX);
 }
 

@@ -23,8 +23,8 @@ dun_err sessions_admit(struct store_group *g, const struct store_publish_options
         *user = dun_slice_str(ROUTE_USER);
         return DUN_OK;
     }
-    if (r == NULL || r->owner == NULL) return rules_fence_refuses(true) ? DUN_E_CONFLICT : DUN_OK;
-    if (rules_number_refuses(fence->number != r->number + 1)) return DUN_E_CONFLICT;
+    if (r == NULL || r->owner == NULL) return RULE(FENCE_REFUSES) ? DUN_E_CONFLICT : DUN_OK;
+    if (RULE_IF(NUMBER_REFUSES, fence->number != r->number + 1)) return DUN_E_CONFLICT;
     r->number = fence->number;
     *user = session_key_of(r).user;
     if (fence->packet_id == 0) return DUN_OK;
@@ -36,7 +36,7 @@ dun_err sessions_admit(struct store_group *g, const struct store_publish_options
 
 void sessions_published(struct store_group *g, const struct store_fence *fence)
 {
-    if (!rules_publish_records_identifier()) return;
+    if (!RULE(PUBLISH_RECORDS_IDENTIFIER)) return;
     struct session_record *r = session_of_conn(g->sessions, fence->conn);
     if (r != NULL && r->state != NULL)
         session_state_set_unreleased(&g->sessions->states, r->state, fence->packet_id, true);
@@ -94,7 +94,7 @@ static struct session_record *end_connection(struct session_run *run, struct ses
     uint32_t grace_s = grant_grace(run, r, e);
     uint64_t since_ms = e->ago_ms < run->clock_ms ? run->clock_ms - e->ago_ms : 1;
     if (e->ago_ms == 0 || r->will == NULL) since_ms = 0;
-    if (rules_end_has_event(e->reason == SESSION_END_TAKEN_OVER))
+    if (RULE(TAKEOVER_HAS_EVENT) || e->reason != SESSION_END_TAKEN_OVER)
         session_announce_end(run, r, (enum session_reason)e->reason);
     if (!is_persistent(r) && grace_s == 0) {
         session_publish_will(run, r, since_ms);
@@ -131,7 +131,7 @@ static struct session_record *take_over(struct session_run *run, struct session_
 {
     const struct session_entry end = {.sent_to = run->head, .reason = SESSION_END_TAKEN_OVER};
     session_notify(run, r, (struct session_entry){.type = SESSION_TAKEN_OVER});
-    if (rules_takeover_ends_connection()) return end_connection(run, r, &end);
+    if (RULE(TAKEOVER_ENDS_CONNECTION)) return end_connection(run, r, &end);
     dun_map_remove(&run->table->by_key, &r->by_key);
     dun_map_insert(&run->table->by_key, &r->by_key, r->by_conn.hash);
     return NULL;
@@ -180,7 +180,7 @@ static void resume(struct session_run *run, struct session_record *r)
     for (uint32_t i = 0; i < s->unreleased.count; i++)
         session_notify(
             run, r, (struct session_entry){.type = SESSION_UNRELEASED, .id = s->unreleased.at[i]});
-    if (session_has_level_3(run) && rules_epoch_voids_identifiers(s->epoch != run->epoch))
+    if (session_has_level_3(run) && RULE_IF(EPOCH_VOIDS_IDENTIFIERS, s->epoch != run->epoch))
         session_state_release_all(&run->table->states, s);
     session_notify(run, r,
                    (struct session_entry){.type = SESSION_RESUMED,
@@ -226,11 +226,11 @@ static uint64_t attach_obstacle(const struct session_run *run, const struct sess
                                 const struct session_entry *e)
 {
     uint64_t last = r->by_conn.hash;
-    if (e->type == SESSION_REPLACE) return rules_replace_yields(last != e->conn) ? last : 0;
+    if (e->type == SESSION_REPLACE) return RULE_IF(REPLACE_YIELDS, last != e->conn) ? last : 0;
     if ((e->flags & SESSION_IF_FREE) == 0) return 0;
     if (!session_has_level_3(run)) return r->owner != NULL ? SESSION_IN_USE : 0;
     bool ends_session = (e->flags & SESSION_CLEAN) != 0 || e->expiry_s == 0;
-    return r->owner != NULL || rules_attach_spares_session(ends_session) ? last : 0;
+    return r->owner != NULL || RULE_IF(ATTACH_SPARES_SESSION, ends_session) ? last : 0;
 }
 
 /* Ends what the ATTACH @e ends of its client's earlier session @r. Returns NULL unless that goes on. */
@@ -240,7 +240,7 @@ static struct session_record *make_way(struct session_run *run, struct session_r
     bool cancels = r->owner != NULL
                        ? (e->flags & SESSION_CANCELS_WILL) != 0
                        : r->state->will_grace_s != 0 && !has_waited(run, r, r->state->will_grace_s);
-    if (rules_return_cancels_will(cancels)) session_set_will(run->table, r, dun_slice("", 0));
+    if (RULE_IF(RETURN_CANCELS_WILL, cancels)) session_set_will(run->table, r, dun_slice("", 0));
     r = r->owner != NULL ? take_over(run, r) : follow_clock(run, r);
     if (r == NULL || (e->flags & SESSION_CLEAN) == 0) return r;
     end_session(run, r);
@@ -377,7 +377,7 @@ bool sessions_spare_value(const struct store_group *g, const struct store_channe
     const struct store_msg *value = c != NULL ? store_value_of(&g->values, c) : NULL;
     bool deletes = store_tags_delete(will->publish.tags);
     if (value == NULL || !(will->publish.options.keep || deletes) ||
-        !rules_will_spares_value(value->time_ms > since_ms))
+        !RULE_IF(WILL_SPARES_VALUE, value->time_ms > since_ms))
         return true;
     /* The time of the death is only an estimate, but the connection's own value surely precedes it. */
     struct dun_slice tags = store_msg_tags(value);

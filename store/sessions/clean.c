@@ -23,7 +23,7 @@ static const struct session_owner *find_gone(struct session_table *t,
     DUN_MAP_EACH (o, &t->owners, struct session_owner, node) {
         if (after_break || o->alive_ms == 0 || j->is_alive(j->ctx, o->peer, o->boot))
             o->alive_ms = j->now_ms;
-        if (o->retired || rules_epoch_ends_connections(o->is_ghost) ||
+        if (o->retired || RULE_IF(EPOCH_ENDS_CONNECTIONS, o->is_ghost) ||
             j->now_ms - o->alive_ms >= SESSIONS_GRACE_MS)
             gone = o;
     }

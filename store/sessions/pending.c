@@ -50,7 +50,7 @@ static void raise_slot(struct session_run *run, struct session_sub *sub,
         if (session_may_add_deliveries(run, sub, sub->share->pending.count + 1,
                                        SESSION_PENDING_COST))
             session_pending_add(&run->table->states, sub, listed.at[i], e->lease, false);
-        else if (rules_slot_stops_without_room())
+        else if (RULE(SLOT_STOPS_WITHOUT_ROOM))
             seq = listed.at[i].offset - 1;
     }
     if (seq > slot->seq) slot->seq = seq;
@@ -62,7 +62,7 @@ static void settle_pending(struct session_states *all, const struct session_sub 
 {
     if (sub->member == NULL) return;
     DUN_LIST_EACH_SAFE (p, &sub->member->pending[e->slot], struct session_pending, link) {
-        if (rules_entry_predates_delivery(p->stamp > e->lease)) continue;
+        if (RULE_IF(ENTRY_PREDATES_DELIVERY, p->stamp > e->lease)) continue;
         const struct session_delivery key = {.offset = p->offset.key}, *d = NULL;
         if (listed.count != 0)
             d = bsearch(&key, listed.at, listed.count, sizeof key, compare_offsets);

@@ -26,8 +26,8 @@ struct session_route *session_route_find(const struct session_table *t, struct r
     DUN_LIST_EACH (route, &t->routes, struct session_route, link)
         if (has_name(route, key) &&
             (is_export(route) ? key.topic.len == 0
-                              : rules_import_shares_positions(
-                                    dun_slice_eq(dun_blob_text(route->source), key.topic))))
+                              : dun_slice_eq(dun_blob_text(route->source), key.topic) ||
+                                    !RULE(POSITIONS_NEED_TOPIC)))
             return route;
     return NULL;
 }
@@ -131,8 +131,8 @@ static bool read_positions(struct session_route *route, struct mp_reader *in)
 bool session_route_admits(const struct store_group *g, const struct store_fence *fence)
 {
     struct session_route *route = route_of_conn(g->sessions, fence->conn);
-    if (route == NULL) return !rules_route_has_fence();
-    if (!rules_route_refuses_skip(fence->number != route->state.number + 1) &&
+    if (route == NULL) return !RULE(ROUTE_HAS_FENCE);
+    if (!RULE_IF(ROUTE_REFUSES_SKIP, fence->number != route->state.number + 1) &&
         route->state.epoch == g->epoch_floor)
         return true;
     if (route->state.refusal == DUN_OK) route->state.refusal = DUN_E_CONFLICT;
@@ -146,7 +146,7 @@ void session_route_imported(struct session_table *t, const struct store_fence *f
     route->state.refusal = e;
     if (e != DUN_OK) return;
     route->state.number = fence->number;
-    if (rules_import_saves_position()) position_of(route, fence->partition)->next = fence->next;
+    if (RULE(IMPORT_SAVES_POSITION)) position_of(route, fence->partition)->next = fence->next;
 }
 
 static void add_losses(const struct session_run *run, struct route_state *state, uint64_t count)
@@ -168,7 +168,7 @@ static void claim_route(struct session_run *run, struct session_route *route,
     struct session_table *t = run->table;
     bool imports = (e->flags & ROUTE_IMPORTS) != 0;
     if (route != NULL && !dun_slice_eq(dun_blob_text(route->source), e->filter)) {
-        if (!rules_filter_keeps_backlog()) backlog_claim_drop(t->states.backlogs, &route->claim);
+        if (!RULE(FILTER_KEEPS_BACKLOG)) backlog_claim_drop(t->states.backlogs, &route->claim);
         backlog_claim_move(t->states.backlogs, &route->claim, run->root, e->filter);
     }
     if (route == NULL) {
@@ -179,7 +179,7 @@ static void claim_route(struct session_run *run, struct session_route *route,
     struct route_state *state = &route->state;
     /* The part of the log that is lost may have had messages for it. */
     if ((state->epoch != run->epoch && !imports) ||
-        rules_claim_counts_loss((e->flags & ROUTE_OWES_GAP) != 0)) {
+        RULE_IF(CLAIM_COUNTS_LOSS, (e->flags & ROUTE_OWES_GAP) != 0)) {
         if (!imports) state->flags |= ROUTE_OWES_GAP;
         add_losses(run, state, 1);
     }

@@ -169,7 +169,7 @@ static void lend(struct session_run *run, struct session_share *share)
             next = idle[idle_count - 1 - dealt++ % idle_count];
         if (slot->sent_to > run->head) slot->sent_to = run->head;
         if (slot->holder == next || slot->is_recalled) continue;
-        if (rules_slot_waits_for_return(slot->holder != NULL)) {
+        if (RULE_IF(SLOT_WAITS_FOR_RETURN, slot->holder != NULL)) {
             slot->is_recalled = true;
             tell_holder(run, SESSION_RECALLED, slot, i);
         } else if (next != NULL) {

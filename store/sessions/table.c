@@ -259,7 +259,8 @@ void session_claim(const struct session_table *t, struct session_sub *sub)
         sub->is_claimant = is_owed;
         is_owed = share->claimants != 0;
         const struct dun_min_node *oldest = dun_min_heap_at(&share->pending, 0);
-        if (rules_claim_covers_pending(oldest != NULL) && oldest->key <= seq) seq = oldest->key - 1;
+        if (RULE_IF(CLAIM_COVERS_PENDING, oldest != NULL) && oldest->key <= seq)
+            seq = oldest->key - 1;
         (void)dun_slice_take(&filter, '/'); /* the prefix, and then the share's name */
         (void)dun_slice_take(&filter, '/');
     }

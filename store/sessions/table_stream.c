@@ -171,7 +171,7 @@ void session_table_write(const struct session_table *t, const struct session_sin
     if (t == NULL) return;
     DUN_MAP_EACH (r, &t->by_conn, const struct session_record, by_conn) {
         write_record(begin(to, RECORD), r);
-        if (rules_snapshot_has_events(r->has_events)) write_events(begin(to, EVENTS), r);
+        if (RULE_IF(SNAPSHOT_HAS_EVENTS, r->has_events)) write_events(begin(to, EVENTS), r);
         if (r->state == NULL) continue;
         write_state(to, r->state);
         write_departure(to, r->state);

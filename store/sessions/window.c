@@ -37,13 +37,13 @@ void session_window_save(struct session_run *run, struct session_sub *sub,
 {
     struct summary s = summarise_window(e->window);
     uint64_t before = session_sub_window_cost(sub), after = session_window_cost(e->window.len);
-    bool is_news = session_sub_is_owed(sub) && !rules_window_is_ignored(is_stale(sub, e, s));
+    bool is_news = session_sub_is_owed(sub) && !RULE_IF(WINDOW_IS_IGNORED, is_stale(sub, e, s));
     /* A `sent_to` beyond the head would hide messages that are yet to be published. */
     bool is_taken =
         is_news && s.is_valid && e->sent_to <= run->head &&
         (after <= before || session_may_add_deliveries(run, sub, s.count, after - before));
     if (is_taken) session_sub_set_window(&run->table->states, sub, e->sent_to, e->window, s.count);
-    if (rules_values_need_window(s.has_values && !is_taken && session_sub_is_owed(sub)))
+    if (RULE_IF(VALUES_NEED_WINDOW, s.has_values && !is_taken && session_sub_is_owed(sub)))
         sub->owes_values |= is_news;
     else
         sub->owes_values &= (e->flags & SESSION_OWES_VALUES) != 0;

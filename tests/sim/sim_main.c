@@ -26,7 +26,7 @@ static const struct {
     const char *name, *text;
     int number;
 } mutations[] = {{"none", "no fault", 0},
-#define X(constant, name, text) {#name, text, MUTATION_##constant},
+#define X(rule, name, text) {#name, text, BREAK_##rule},
                  STORE_MUTATION_MAP(X) CLUSTER_MUTATION_MAP(X) JOURNAL_MUTATION_MAP(X)
                      SESSION_MUTATION_MAP(X) BACKLOG_MUTATION_MAP(X)
 #undef X
@@ -376,7 +376,7 @@ static bool option(struct settings *set, const char *arg, const char *value)
             if (strcmp(value, mutations[i].name) == 0) {
                 set->mutation = i;
                 dun_mutation = mutations[i].number;
-                return DUN_MUTATE(dun_mutation); /* only the release build has the mutations */
+                return DUN_MUTATION != 0; /* only the release build has the mutations */
             }
     return false;
 }

@@ -52,7 +52,7 @@ static void take_answer(struct route_export *x, const struct route_moment *now,
     bool is_refused = e == DUN_E_TOO_BIG || e == DUN_E_MALFORMED;
     if (is_refused && slot->is_alone) {
         report_refusal(x, now, slot->seq);
-    } else if (rules_export_goes_back(e != DUN_OK)) {
+    } else if (RULE_IF(EXPORT_GOES_BACK, e != DUN_OK)) {
         if (is_refused && (x->alone_to <= x->acknowledged_to || slot->seq < x->alone_from))
             x->alone_from = slot->seq;
         if (is_refused && x->alone_to < slot->seq) x->alone_to = slot->seq;

@@ -138,7 +138,7 @@ void import_record(struct route_import *in, const struct route_moment *now, uint
             h->route->name, partition, (unsigned long long)offset);
     /* The message's position would pass a loss, or make a new route look as if it had saved all partitions. */
     if (h->losses != 0 || (in->is_unsaved && h->view.state.partition_count == 0) ||
-        rules_import_saves_first_anchor(in->has_first_anchor))
+        RULE_IF(IMPORT_SAVES_FIRST_ANCHOR, in->has_first_anchor))
         save(in, now, 0);
     p->position.next = offset + 1;
     in->records++;
@@ -216,7 +216,7 @@ bool import_apply_check(struct route_import *in, const struct route_moment *now,
         p->doubt_end = end;
     }
     if (is_other_log && !check->was_missing &&
-        rules_import_doubts_new_loss(now->now_ms - p->doubt_ms < IMPORT_SURE_MS))
+        RULE_IF(IMPORT_DOUBTS_NEW_LOSS, now->now_ms - p->doubt_ms < IMPORT_SURE_MS))
         return false;
     p->doubt_ms = 0;
     if (is_other_log) {

@@ -26,10 +26,10 @@ static bool find_log(const struct hub_feeds *f, const struct log_query *q,
                      const struct store_position *pos, struct feed_state *at)
 {
     bool known = pos->seq != 0 || pos->moved_seq != 0 || pos->stray_seq != 0;
-    uint64_t epoch = DUN_MUTATE(MUTATION_IGNORE_EPOCH) ? 0 : q->epoch;
+    uint64_t epoch = RULE(EPOCH_NAMES_PARTITION) ? q->epoch : 0;
     if (!f->find(f->ctx, q->channel, known ? pos->epoch : epoch, at)) return false;
     if (known && at->epoch != pos->epoch && !f->find(f->ctx, q->channel, epoch, at)) return false;
-    return !at->unsure || DUN_MUTATE(MUTATION_PLACE_EARLY);
+    return !at->unsure || !RULE(PLACING_AWAITS_HISTORY);
 }
 
 /* Combines the store's entry @pos with the feed's state @at. The result's seq is how far the feed

@@ -11,8 +11,8 @@ int dun_mutation;
 
 static int mutation_named(const char *wanted)
 {
-#define X(constant, name, text) \
-    if (strcmp(wanted, #name) == 0) return MUTATION_##constant;
+#define X(rule, name, text) \
+    if (strcmp(wanted, #name) == 0) return BREAK_##rule;
     JOURNAL_MUTATION_MAP(X)
 #undef X
     return -1;
@@ -60,7 +60,7 @@ int main(int argc, char **argv)
         if (option == 'm') dun_mutation = mutation_named(optarg);
         trace |= option == 't';
     }
-    if (dun_mutation != 0 && !DUN_MUTATE(dun_mutation)) option = '?';
+    if (dun_mutation != 0 && DUN_MUTATION == 0) option = '?';
     if (option != '?' && optind == argc && count != 0 && dun_mutation >= 0)
         return run_seeds(first, count, trace);
     (void)fputs("usage: dunlin-sim-disk [--seed FIRST] [--seeds COUNT] [--mutate NAME] [--trace]\n"

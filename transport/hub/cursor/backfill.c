@@ -52,7 +52,7 @@ static bool hold_log(struct hub *h, struct backfill *b, const struct hub_channel
 static void fail(struct backfill *b)
 {
     pages_empty(b->pager.pages);
-    if (DUN_MUTATE(MUTATION_BUSY_IS_LOST)) b->gone = b->last;
+    if (!RULE(BUSY_BACKFILL_RETRIES)) b->gone = b->last;
     pager_retry_later(&b->pager);
 }
 
@@ -86,7 +86,7 @@ static bool take_page(struct hub *h, struct backfill *b, const struct log_page *
     uint64_t reached = b->sub->owed.dense ? newest : pos->seq;
     bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= reached);
     if (!within || reached <= b->after || reached > b->last) return false;
-    if (DUN_MUTATE(MUTATION_STEP_IS_ALL)) reached = b->last;
+    if (!RULE(BACKFILL_GOES_IN_STEPS)) reached = b->last;
     struct pages *p = b->pager.pages;
     pages_make_room(p->budget);
     if (reached != p->from) { /* the page does not adjoin what is held */
@@ -147,7 +147,7 @@ bool backfill_ask(struct sub *sub, uint64_t epoch, uint64_t after)
 void backfill_offer(struct backfill *b, struct store_msg *m)
 {
     struct pages *p = b->pager.pages;
-    bool follows = m->prev_seq <= p->to || DUN_MUTATE(MUTATION_TAIL_SKIPS);
+    bool follows = m->prev_seq <= p->to || !RULE(TAIL_HAS_NO_HOLE);
     if (p->to == 0 || conflates(b) || m->epoch != b->epoch || !follows || m->seq <= p->to) return;
     if (p->bytes < 2 * step_bytes(b) && p->budget->bytes < p->budget->bytes_max) append(p, m);
 }

@@ -192,7 +192,7 @@ static uint32_t read_log(struct sub *sub, uint32_t max)
         sub_set_state(sub, CURSOR_LOG);
         sub_skip_to(sub, sub->epoch, span.next);
     }
-    if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
+    if (verdict == LOG_FETCH_FIRST && !RULE(OVERTAKEN_CURSOR_BACKFILLS)) verdict = LOG_GAP;
     switch (verdict) {
     case LOG_HELD: sub_set_state(sub, CURSOR_LOG); return send_logged(sub, &span.pos, msgs, count);
     case LOG_FETCH_FIRST: return catch_up_from_source(sub, max);

@@ -220,8 +220,7 @@ static void sub_take_notice(struct sub *sub, const struct store_msg *notice)
     bool same_epoch = notice->epoch == sub->epoch, skips = notice->prev_seq > sub->seq;
     /* The log may be ahead of this worker, so a cursor that has lost nothing must not read it: without
      * history it would find a gap. But only the log shows whether a feed's key has been elsewhere. */
-    bool may_have_moved =
-        sub->owed.moves && !sub_is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
+    bool may_have_moved = sub->owed.moves && !sub_is_plain(sub) && RULE(RETURN_IS_JUMP);
     if (same_epoch && !skips && !may_have_moved) return;
     if (!same_epoch && sub_is_plain(sub) && sub->state == CURSOR_LIVE &&
         (!sub->owed.dense || !skips))

@@ -13,7 +13,7 @@ bool sub_resumes_pattern(const struct hub_namespace *ns, struct dun_slice channe
 {
     return r->recover && hub_source_feeds(ns->source) && r->epoch.len != 0 &&
            memchr(r->epoch.data, '.', r->epoch.len) != NULL &&
-           pattern_kind_in_feed(channel) == PATTERN_VALID && !DUN_MUTATE(MUTATION_PATTERN_AS_KEY);
+           pattern_kind_in_feed(channel) == PATTERN_VALID && RULE(PATTERN_IS_NO_KEY);
 }
 
 uint64_t parts_sum(const struct parts *p)
@@ -34,7 +34,7 @@ static void write_number(uint64_t number, struct dun_buf *out)
 static void write_epoch(const struct parts *p, struct dun_buf *out)
 {
     write_number(p->epoch, out);
-    if (p->count == 1 && DUN_MUTATE(MUTATION_PLAIN_EPOCH)) return;
+    if (p->count == 1 && !RULE(PATTERN_HAS_OWN_EPOCH)) return;
     for (uint32_t i = 0; i < p->count; i++) {
         dun_buf_byte(out, '.');
         write_number(p->count == 1 ? 0 : p->at[i]->seq, out);
@@ -72,10 +72,10 @@ void parts_read_position(struct dun_slice epoch, uint64_t offset, struct parts_p
             __builtin_add_overflow(sum, out->seqs[count], &sum))
             return;
     }
-    if (count == 0 && DUN_MUTATE(MUTATION_PLAIN_EPOCH)) count = 1;
+    if (count == 0 && !RULE(PATTERN_HAS_OWN_EPOCH)) count = 1;
     if (count == 1 && sum != 0) return;
     if (count == 1) sum = out->seqs[0] = offset;
-    if (sum == offset || DUN_MUTATE(MUTATION_SUM_NOT_CHECKED)) out->count = count;
+    if (sum == offset || !RULE(SUM_IS_CHECKED)) out->count = count;
 }
 
 /* ---- messages ---- */

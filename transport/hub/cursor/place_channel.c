@@ -321,7 +321,7 @@ static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
     if (b->epoch != st->epoch || b->after != seq) return false;
     if (b->gone > seq) {
         st->gap = (struct sub_gap){HUB_GAP_EXPIRED, seq + 1, b->gone, st->epoch};
-        st->from = DUN_MUTATE(MUTATION_GAP_TO_END) ? st->top : b->gone;
+        st->from = RULE(GAP_ENDS_AT_OLDEST) ? b->gone : st->top;
         return true;
     }
     if (!backfill_covers(b, seq)) return false;

@@ -41,7 +41,7 @@ static enum subscribe_step after_values(struct subscribe *sb)
     if (start == ROUND_EMPTY && gap->reason != HUB_GAP_NONE && pattern_is(sb->query.channel))
         return begin_after(sb, gap->to);
     if (gap->reason != HUB_GAP_NONE) gap->to = sb->reply.top;
-    bool in_round = start == ROUND_HAS_VALUES && rules_values_precede_position();
+    bool in_round = start == ROUND_HAS_VALUES && RULE(VALUES_PRECEDE_POSITION);
     return begin_after(sb, in_round ? 0 : sb->reply.top);
 }
 
@@ -171,7 +171,7 @@ static void begin(struct subscribe *sb)
     bool has_epoch = r->recover && sub_epoch_parse(r->epoch, &epoch);
     sb->query.has_position = has_epoch || (r->recover && r->epoch.len == 0);
     sb->query.epoch = has_epoch && epoch == 0 ? UINT64_MAX : epoch; /* 0 would match any */
-    sb->query.needs_current = rules_round_needs_barrier();
+    sb->query.needs_current = RULE(ROUND_NEEDS_BARRIER);
     sub->owed.gaps |= has_epoch;
     /* No hub_resync() follows a snapshot that the peer has read from its disk at its start. */
     if (!hub_log_has_skipped(sub->owner->hub, &sub->channel->log)) return;

@@ -158,7 +158,7 @@ static bool skip_loss(struct round *r, uint64_t gone)
     uint64_t end;
     if (r->kind == LOG_ROUND_CHANGES) hub_warn(r->sub->owner->hub, &restarted, hub_channel_name(c));
     if (!r->is_first || r->kind == LOG_ROUND_CHANGES ||
-        !hub_is_pattern(c->ns, hub_channel_name(c)) || !rules_round_outlasts_history())
+        !hub_is_pattern(c->ns, hub_channel_name(c)) || !RULE(ROUND_OUTLASTS_HISTORY))
         return false;
     r->skipped = true;
     if (r->kind == LOG_ROUND_NEWEST) { /* it goes on after the same name */
@@ -323,7 +323,7 @@ static bool take_page(struct round *r, const struct log_page *page)
                                        : pos->seq < r->top) {
         return false;
     } else {
-        if (rules_round_owes_replaced(pos->seq > r->owed)) r->owed = pos->seq;
+        if (RULE_IF(ROUND_OWES_REPLACED, pos->seq > r->owed)) r->owed = pos->seq;
         r->more = pos->partial;
         keep_page(r, page->msgs, page->count, pos->seq);
     }

@@ -60,7 +60,7 @@ static void advance_cursor(struct sub *sub)
     struct log_span span;
     bool held = hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span) == LOG_HELD;
     if (held && span.next > sub->seq) sub_skip_to(sub, sub->epoch, span.next);
-    if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch && span.pos.seq > sub->seq)
+    if (!RULE(IDLE_POSITION_WAITS) && span.pos.epoch == sub->epoch && span.pos.seq > sub->seq)
         sub_skip_to(sub, sub->epoch, span.pos.seq);
 }
 

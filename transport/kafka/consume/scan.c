@@ -38,7 +38,7 @@ static struct scan_channel *find_channel(const struct scan *s, struct dun_slice 
 
 static void join_pass(struct scan *s, struct scan_job *j)
 {
-    if (j->after < s->position && !DUN_MUTATE(MUTATION_LATE_JOIN)) return;
+    if (j->after < s->position && RULE(JOIN_PRECEDES_READ)) return;
     j->joined = find_channel(s, scan_job_channel(j));
     if (j->joined == NULL) {
         j->joined = dun_calloc(1, sizeof *j->joined);
@@ -145,7 +145,7 @@ uint64_t scan_until_ms(const struct scan *s, uint64_t now_ms)
 
 static bool needs(const struct scan_job *j, uint64_t seq)
 {
-    return (j->after < seq || DUN_MUTATE(MUTATION_SHARED_REPEATS)) && seq <= j->last;
+    return (j->after < seq || !RULE(SHARED_READ_SKIPS_KNOWN)) && seq <= j->last;
 }
 
 static bool is_needed(const struct scan_channel *c, uint64_t seq)
@@ -195,7 +195,7 @@ static void give(struct scan *s, struct scan_channel *c, struct store_msg *m)
         s->bytes += sizeof(struct store_msg *);
         if (j->bytes < j->bytes_max) continue;
         /* A step that ended on a repeat would fail the hub's assertion before any client saw it. */
-        if (DUN_MUTATE(MUTATION_SHARED_REPEATS) && m->seq <= j->after) continue;
+        if (!RULE(SHARED_READ_SKIPS_KNOWN) && m->seq <= j->after) continue;
         dun_list_remove(&j->node);
         dun_list_append(&full, &j->node);
     }

@@ -180,7 +180,7 @@ static bool take_name(struct dun_slice *rest, struct dun_slice name, bool denies
         return false;
     *rest = after(*rest, name.len);
     return acl_fills_one_level(name) ||
-           (denies ? rules_denial_takes_any_name() : !rules_grant_needs_plain_name());
+           (denies ? RULE(DENIAL_TAKES_ANY_NAME) : !RULE(GRANT_NEEDS_PLAIN_NAME));
 }
 
 static bool covers(struct dun_slice rule, const struct mqtt_acl_question *q, bool denies)

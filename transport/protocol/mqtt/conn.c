@@ -121,7 +121,7 @@ static enum session_reason reason_of_close(enum mqtt_reason reason)
 static bool is_ended_by_peer(const struct hub *h, enum session_reason reason)
 {
     if (reason == SESSION_END_CONNECTION_LOST)
-        return rules_cut_gets_grace(h->mode.stopping || h->mode.draining || !h->mode.serving);
+        return RULE_IF(CUT_GETS_GRACE, h->mode.stopping || h->mode.draining || !h->mode.serving);
     return reason == SESSION_END_PEER_STOPPED || reason == SESSION_END_PEER_UNAVAILABLE ||
            reason == SESSION_END_LOGIN_EXPIRED;
 }

@@ -71,8 +71,9 @@ static uint8_t qos_of(const struct mqtt_sub *ms, const struct mqtt_message *m)
 static bool is_hidden(const struct mqtt_conn *c, const struct mqtt_sub *ms,
                       const struct store_msg *m)
 {
-    if (ms->reads_all && rules_decision_holds(session_is_reviewed(c->session))) return false;
-    return rules_delivery_checks_topic() && mqtt_permit_hides(c, store_msg_origin(m));
+    if (ms->reads_all && (session_is_reviewed(c->session) || !RULE(DECISION_NEEDS_REVIEW)))
+        return false;
+    return RULE(DELIVERY_CHECKS_TOPIC) && mqtt_permit_hides(c, store_msg_origin(m));
 }
 
 /* If a reload has made the rights of the members differ, @m waits for another member. The timer places the
@@ -80,7 +81,7 @@ static bool is_hidden(const struct mqtt_conn *c, const struct mqtt_sub *ms,
 static bool leaves_to_others(struct mqtt_conn *c, struct mqtt_sub *ms, const struct store_msg *m)
 {
     struct session *s = c->session;
-    if (!mqtt_sub_is_shared(ms) || !rules_unequal_member_leaves() || !is_hidden(c, ms, m) ||
+    if (!mqtt_sub_is_shared(ms) || !RULE(UNEQUAL_MEMBER_LEAVES) || !is_hidden(c, ms, m) ||
         mqtt_permit_shares(c, sub_channel(ms->cursor)))
         return false;
     ms->must_rejoin = true;
@@ -102,8 +103,7 @@ bool mqtt_may_send(const struct sub *cursor, const struct store_msg *m)
         return true;
     if (leaves_to_others(c, ms, m) || !mqtt_order_admits(c, ms, m)) return false;
     if (!is_reliable) return true;
-    if (!mqtt_window_has_room(c) && rules_hidden_passes_window() && is_hidden(c, ms, m))
-        return true;
+    if (!mqtt_window_has_room(c) && RULE(HIDDEN_PASSES_WINDOW) && is_hidden(c, ms, m)) return true;
     return mqtt_window_admits(c, ms);
 }
 

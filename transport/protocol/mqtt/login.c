@@ -179,8 +179,8 @@ static enum login_result decide(struct mqtt_conn *c, const struct mqtt_connect *
 static bool take_grant(struct mqtt_conn *c, const struct login_grant *grant, bool listed)
 {
     identity_grant(&c->who, grant);
-    if (rules_login_refuses_disabled(
-            mqtt_users_is_disabled(c->session->hub->options->mqtt.users, grant->claims.sub))) {
+    if (RULE_IF(LOGIN_REFUSES_DISABLED,
+                mqtt_users_is_disabled(c->session->hub->options->mqtt.users, grant->claims.sub))) {
         mqtt_conn_refuse(c, dun_slice("", 0),
                          (struct mqtt_problem){MQTT_NOT_AUTHORIZED, "this user is disabled"});
         return false;
@@ -244,7 +244,7 @@ bool mqtt_login(struct mqtt_conn *c, const struct mqtt_connect *p)
     bool granted = false;
     if (certified)
         granted = log_in_by_certificate(c, p, dun_buf_view(&name));
-    else if (rules_login_needs_certificate(s->hub->options->mqtt.require_certificate))
+    else if (RULE_IF(LOGIN_NEEDS_CERTIFICATE, s->hub->options->mqtt.require_certificate))
         refuse(c, p, MQTT_NOT_AUTHORIZED,
                "this server needs a client certificate, at its port for TLS");
     else

@@ -56,7 +56,7 @@ void mqtt_order_leave(struct mqtt_conn *c, struct mqtt_sub *ms)
 
 static bool is_within_watermark(const struct mqtt_conn *c, uint64_t key)
 {
-    return c->sub_count == 1 || !rules_order_waits_for_watermark() ||
+    return c->sub_count == 1 || !RULE(ORDER_WAITS_FOR_WATERMARK) ||
            order_has_reached(c->session->hub, key / 2);
 }
 
@@ -88,7 +88,7 @@ bool mqtt_order_admits(struct mqtt_conn *c, struct mqtt_sub *ms, const struct st
     if (mqtt_sub_is_shared(ms)) return true;
     if (is_in_line(ms)) set_key(c, ms, key);
     const struct mqtt_sub *first = first_in_line(c);
-    if (!rules_order_waits_for_turn(first != NULL && first != ms && first->turn.key <= key) &&
+    if (!RULE_IF(ORDER_WAITS_FOR_TURN, first != NULL && first != ms && first->turn.key <= key) &&
         is_within_watermark(c, key))
         return true;
     set_key(c, ms, key);
@@ -161,7 +161,7 @@ static void round_ended(struct sub *cursor, uint64_t replaced_to)
     struct mqtt_position *p = ms->position;
     if (p != NULL && !mqtt_position_end_round(p)) replaced_to = 0;
     if (ms->values_at != 0) return;
-    ms->values_at = rules_replaced_values_follow() ? replaced_to : 0;
+    ms->values_at = RULE(REPLACED_VALUES_FOLLOW) ? replaced_to : 0;
     ms->values_after = ms->passed;
     ms->values_if_lost = p == NULL || p->resumed_at <= ms->passed;
     ms->owes_values = ms->values_at != 0;

@@ -34,7 +34,7 @@ static enum mqtt_acl_verdict ask_rules(const struct mqtt_conn *c, struct dun_sli
     const struct mqtt_acl_question q = question_of(c, channel, access);
     enum mqtt_acl_verdict listed = mqtt_acl_decide(rules.listed, &q);
     enum mqtt_acl_verdict file = mqtt_acl_decide(rules.file, &q);
-    if (rules_denial_wins(listed == MQTT_ACL_DENIES || file == MQTT_ACL_DENIES))
+    if (RULE_IF(DENIAL_WINS, listed == MQTT_ACL_DENIES || file == MQTT_ACL_DENIES))
         return MQTT_ACL_DENIES;
     if (file == MQTT_ACL_GRANTS && (access == MQTT_READ || !is_reserved(q.filter))) return file;
     return listed == MQTT_ACL_GRANTS && c->is_listed ? listed : MQTT_ACL_SILENT;
@@ -64,7 +64,7 @@ enum access_ruling mqtt_permit_publish(const struct mqtt_conn *c, struct dun_sli
     if (verdict != MQTT_ACL_SILENT)
         return verdict == MQTT_ACL_GRANTS ? ACCESS_ALLOWED : ACCESS_REFUSED;
     bool is_subscribed = sub_find(c->session, channel) != NULL &&
-                         (!rules_subscriber_must_read() || may_read(c, channel));
+                         (!RULE(SUBSCRIBER_MUST_READ) || may_read(c, channel));
     return hub_allows(c, channel, RIGHTS_PUBLISH, is_subscribed) ? ACCESS_ALLOWED : ACCESS_REFUSED;
 }
 
@@ -163,16 +163,14 @@ static bool has_rules(const struct mqtt_conn *c)
 
 struct mqtt_problem mqtt_permit_refusal(const struct mqtt_conn *c, enum mqtt_act act)
 {
-#define WHYS(what, right)                                                                         \
-    {                                                                                             \
-        "the user's acl or mqtt.acl_file denies " what                                            \
-        ", or neither they nor the namespace's options allow it",                                 \
-            "nothing grants this user " what                                                      \
-            "; set mqtt.acl_file, the user's acl, or the namespace's allow_" right "_for_client", \
-            "nothing grants an anonymous client " what                                            \
-            "; set mqtt.acl_file, or the namespace's allow_" right "_for_client and allow_" right \
-            "_for_anonymous"                                                                      \
-    }
+#define WHYS(what, right)                                                                  \
+    {"the user's acl or mqtt.acl_file denies " what                                        \
+     ", or neither they nor the namespace's options allow it",                             \
+     "nothing grants this user " what                                                      \
+     "; set mqtt.acl_file, the user's acl, or the namespace's allow_" right "_for_client", \
+     "nothing grants an anonymous client " what                                            \
+     "; set mqtt.acl_file, or the namespace's allow_" right "_for_client and allow_" right \
+     "_for_anonymous"}
     static const struct {
         const char *by_rules, *for_user, *for_anonymous;
     } whys[] = {[MQTT_ACT_SUBSCRIBE] = WHYS("this filter", "subscribe"),

@@ -159,7 +159,7 @@ static void give_up_repeats(struct mqtt_position *p)
         const struct mqtt_slot *slot = &p->slots[session_slot_of(d.offset)];
         if (slot->state != MQTT_SLOT_FREE)
             repeats_of(p)[kept++] = d;
-        else if (rules_given_up_stays_listed())
+        else if (RULE(GIVEN_UP_STAYS_LISTED))
             dun_buf_add(&p->given_up, &(struct given_up){d.offset, slot->lease},
                         sizeof(struct given_up));
     }
@@ -206,8 +206,8 @@ static struct session_entry present_entry(struct mqtt_position *p, enum session_
     return (struct session_entry){.type = type,
                                   .conn = p->conn,
                                   .id = p->id,
-                                  .seq = rules_position_waits(oldest != NULL) ? oldest->before
-                                                                              : p->sub->passed,
+                                  .seq = RULE_IF(POSITION_WAITS, oldest != NULL) ? oldest->before
+                                                                                 : p->sub->passed,
                                   .flags = owes_values ? SESSION_OWES_VALUES : 0};
 }
 
@@ -302,7 +302,7 @@ void mqtt_position_save(struct mqtt_position *p, bool leaves, struct dun_buf *co
     dun_list_remove(&p->in_unsaved);
     if (p->is_shared) return;
     struct dun_buf window = {0};
-    bool has_window = worker_of(p)->has_windows && rules_resume_skips_acknowledged() &&
+    bool has_window = worker_of(p)->has_windows && RULE(RESUME_SKIPS_ACKNOWLEDGED) &&
                       list_windows(p, &window) <= SESSION_WINDOW_MAX;
     struct session_entry e = present_entry(p, has_window ? SESSION_SAVE_WINDOW : SESSION_SAVE);
     e.sent_to = later(p->sub->passed, p->done_to);

@@ -308,7 +308,7 @@ bool mqtt_on_pubrel(struct mqtt_conn *c, const struct mqtt_packet *p)
     if (reply_count(c->work) >= REPLIES_MAX || (commits && !mqtt_conn_may_submit(c))) return false;
     uint32_t tag = owe_reply(c, MQTT_PUBCOMP, p->id);
     (void)dun_u16_set_remove(&c->work->unreleased, p->id);
-    if (!commits || !rules_pubcomp_follows_commit()) {
+    if (!commits || !RULE(PUBCOMP_FOLLOWS_COMMIT)) {
         settle(c, tag, (struct mqtt_problem){known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND, NULL});
         tag = 0;
     }

@@ -52,10 +52,10 @@ static struct mqtt_problem problem_of_access(const struct mqtt_conn *c, dun_err 
 static dun_err decide(const struct mqtt_conn *c, struct dun_slice filter, struct dun_slice channel,
                       bool resumes, struct access_grant *out)
 {
-    if (is_share(filter) && rules_share_needs_equal_rights() && !mqtt_permit_shares(c, channel))
+    if (is_share(filter) && RULE(SHARE_NEEDS_EQUAL_RIGHTS) && !mqtt_permit_shares(c, channel))
         return DUN_E_CONFLICT;
     const struct access_request q = {.right = RIGHTS_SUBSCRIBE,
-                                     .ruling = rules_filter_outlasts_right(resumes)
+                                     .ruling = RULE_IF(FILTER_OUTLASTS_RIGHT, resumes)
                                                    ? ACCESS_ALLOWED
                                                    : mqtt_permit_subscribe(c, channel),
                                      .channel = channel,

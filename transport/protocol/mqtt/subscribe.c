@@ -87,7 +87,7 @@ static void write_commands(struct mqtt_request *r)
 static bool submit_request(struct mqtt_conn *c, struct mqtt_request *r)
 {
     if (r->state == MQTT_REQUEST_NEW) {
-        if (rules_subscribe_follows_saves(c->saves != 0) && asks_again(r)) return false;
+        if (RULE_IF(SUBSCRIBE_FOLLOWS_SAVES, c->saves != 0) && asks_again(r)) return false;
         write_commands(r);
     }
     r->state = r->commands.len == 0 ? MQTT_REQUEST_DONE : MQTT_REQUEST_WRITTEN;
@@ -168,7 +168,7 @@ static void add_filter(struct mqtt_conn *c, struct mqtt_request *r, uint32_t ind
                        const struct mqtt_filter *f, uint32_t identifier)
 {
     struct mqtt_sub *ms = mqtt_sub_find(c, f->text);
-    if (ms != NULL && !rules_subscribing_again_keeps_cursor()) {
+    if (ms != NULL && !RULE(SUBSCRIBING_AGAIN_KEEPS_CURSOR)) {
         mqtt_sub_remove(c, ms);
         ms = NULL;
     }

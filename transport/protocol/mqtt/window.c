@@ -75,7 +75,7 @@ static uint32_t work_seconds(const struct mqtt_conn *c)
 {
     uint32_t quarter_s = (c->keep_alive_s + 3U) / 4;
     bool is_short = quarter_s != 0 && quarter_s < WORK_MAX_S;
-    return rules_window_fits_keep_alive(is_short) ? quarter_s : WORK_MAX_S;
+    return RULE_IF(WINDOW_FITS_KEEP_ALIVE, is_short) ? quarter_s : WORK_MAX_S;
 }
 
 static bool has_stalled(const struct mqtt_conn *c)
@@ -87,8 +87,8 @@ static bool has_stalled(const struct mqtt_conn *c)
 static uint32_t near_limit(const struct mqtt_conn *c)
 {
     bool is_near = c->keep_alive_s != 0 && c->least_delay < NEAR_MS * DELAY_SAMPLES;
-    return rules_near_window_fits_keep_alive(is_near) ? (uint32_t)NEAR_PER_S * c->keep_alive_s
-                                                      : UINT32_MAX;
+    return RULE_IF(NEAR_WINDOW_FITS_KEEP_ALIVE, is_near) ? (uint32_t)NEAR_PER_S * c->keep_alive_s
+                                                         : UINT32_MAX;
 }
 
 /* Messages that queue at the client delay their acknowledgements, while those on their way do not. So the window
@@ -101,13 +101,14 @@ static void measure_need(struct mqtt_conn *c, const struct mqtt_sent *sent)
     /* The smallest window shows that the link or the client has become slower. */
     if (c->delay < c->least_delay || size <= MQTT_WINDOW_MIN) c->least_delay = c->delay;
     uint32_t need = 2 * size;
-    if (rules_window_follows_delay())
+    if (RULE(WINDOW_FOLLOWS_DELAY))
         need = need * (c->least_delay + DELAY_NOISE) / (c->delay + DELAY_NOISE);
     if (need < size / 2) need = size / 2; /* One hiccup must not cost many round trips. */
     if (need > near_limit(c)) need = near_limit(c);
     /* Nagle's algorithm holds the client's next acknowledgements back for 40 ms, unless this one gets a reply. */
     if (need < c->work->window_count) need = c->work->window_count;
-    if (need < c->window_need || rules_window_grows_when_full(!dun_list_empty(&c->work->blocked)))
+    if (need < c->window_need || !dun_list_empty(&c->work->blocked) ||
+        !RULE(WINDOW_GROWS_WHEN_FULL))
         c->window_need = (uint16_t)need;
 }
 
@@ -136,7 +137,8 @@ bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
 {
     struct session *s = c->session;
     bool is_empty = c->work == NULL || c->work->window_count == 0;
-    if (rules_window_starts_again(is_empty && (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1)) {
+    if (RULE_IF(WINDOW_STARTS_AGAIN,
+                is_empty && (uint16_t)(session_now_s(s->hub) - c->acks_s) > 1)) {
         c->window_limit = c->window_need = c->acks = 0;
         c->needs_batches = false;
     }
@@ -144,7 +146,7 @@ bool mqtt_window_admits(struct mqtt_conn *c, struct mqtt_sub *ms)
     if (c->work->full_ms == 0) c->work->full_ms = s->hub->now_ms;
     if (mqtt_sub_is_shared(ms) && ms->position->blocked_ms == 0) {
         ms->position->blocked_ms = s->hub->now_ms;
-        if (rules_stalled_member_gives_way(c->was_stalled))
+        if (RULE_IF(STALLED_MEMBER_GIVES_WAY, c->was_stalled))
             mqtt_position_set_busy(ms->position, true);
     }
     if (s->due_s > session_now_s(s->hub) + 1) session_arm(s, session_now_s(s->hub) + 1);

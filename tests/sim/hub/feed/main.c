@@ -177,7 +177,7 @@ static void run_seed(uint64_t seed)
 
 static void find_mutations(struct run *r)
 {
-#define X(constant, name, text) run_mutation(r, MUTATION_##constant, #name);
+#define X(rule, name, text) run_mutation(r, BREAK_##rule, #name);
     FEED_MUTATION_MAP(X)
     with_edge = true;
     FEED_EDGE_MUTATION_MAP(X)

@@ -137,7 +137,7 @@ static void run_seed(uint64_t seed)
 
 static void find_mutations(struct run *r)
 {
-#define X(constant, name, text) run_mutation(r, MUTATION_##constant, #name);
+#define X(rule, name, text) run_mutation(r, BREAK_##rule, #name);
     TREE_MUTATION_MAP(X)
 #undef X
 }

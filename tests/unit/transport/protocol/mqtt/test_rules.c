@@ -867,8 +867,8 @@ static bool story_finds_its_mutation(size_t index)
     (void)fflush(NULL);
     pid_t child = fork();
     if (child == 0) {
-        dun_mutation = MUTATION_SAVED_AT_SENDING + (int)index;
-        bool finds = DUN_MUTATE(dun_mutation) ? cmocka_run_group_tests(one, NULL, NULL) == 1 : true;
+        dun_mutation = BREAK_POSITION_WAITS + (int)index;
+        bool finds = DUN_MUTATION != 0 ? cmocka_run_group_tests(one, NULL, NULL) == 1 : true;
         (void)fflush(NULL);
         _exit(!finds);
     }
@@ -878,7 +878,7 @@ static bool story_finds_its_mutation(size_t index)
 int main(void)
 {
     int failures = cmocka_run_group_tests(stories, NULL, NULL);
-    for (size_t i = 0; i < MQTT_MUTATION_END - MUTATION_SAVED_AT_SENDING; i++) {
+    for (size_t i = 0; i < MQTT_MUTATION_END - BREAK_POSITION_WAITS; i++) {
         printf("With its rule broken, %s must fail.\n", stories[i].name);
         failures += !story_finds_its_mutation(i);
     }
