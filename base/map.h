@@ -38,7 +38,7 @@ void dun_map_remove(struct dun_map *m, struct dun_map_node *node);              
  * once its successor has been fetched. */
 struct dun_map_node *dun_map_next(const struct dun_map *m, const struct dun_map_node *after);
 
-#define DUN_CONTAINER(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
+#define DUN_CONTAINER(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): a type or a declared name cannot be in parentheses. */
 /* Declares @item and visits each. The body may remove and free @item, but no other. */

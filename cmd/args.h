@@ -106,10 +106,7 @@ struct args_server {
     const char *api_key, *token;
     bool json;
 };
-#define ARGS_SERVER_DEFAULT           \
-    {                                 \
-        .servers = args_local_servers \
-    }
+#define ARGS_SERVER_DEFAULT {.servers = args_local_servers}
 /* clang-format off */
 #define ARGS_SERVER_OPTS(s)                                                         \
     {"server", OPT_TEXT, "URL[=WEIGHT],...", "servers to use (127.0.0.1:8000, else 8001 or 8002)", \

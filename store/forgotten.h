@@ -13,7 +13,7 @@ enum { STORE_FORGOTTEN_MAX = 1024 /* epochs; 16 KiB */ };
 struct store_forgotten {
     struct store_forgotten_at {
         uint64_t epoch, seq;
-    } * at;
+    } *at;
     uint32_t count;
     uint64_t rest_seq; /* of all epochs that found no room */
 };

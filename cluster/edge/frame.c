@@ -54,7 +54,7 @@ static const struct layout layouts[EDGE_WIRE_TYPES] = {
     [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(flags), F(count), F(heard), F(spare)},
                       .texts = {{F(data), DUN_GROUPS_MAX / 8}, {F(info), DUN_INFO_MAX}}},
     /* data: a number for each group, the milliseconds by which its clock is behind the STATE's */
-    [EDGE_F_CLOCKS] = {.texts = {{F(data), DUN_GROUPS_MAX *NUMBER_BYTES_MAX}}},
+    [EDGE_F_CLOCKS] = {.texts = {{F(data), DUN_GROUPS_MAX * NUMBER_BYTES_MAX}}},
     [EDGE_F_PART] = {.numbers = {F(id), F(flags)}, .texts = {{F(data), DUN_PACKET_SOFT_MAX}}},
     [EDGE_F_MISSED] = {.numbers = {F(id), F(op)}},
     [EDGE_F_LOAD] = {.numbers = {F(count), F(bytes), F(time_ms)}},

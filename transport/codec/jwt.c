@@ -113,10 +113,7 @@ struct raw_claims {
         channels, subs, override, meta, iss, aud, acl, iat;
 };
 
-#define RAW(name)                                                \
-    {                                                            \
-#name, JSON_FIELD_RAW, offsetof(struct raw_claims, name) \
-    }
+#define RAW(name) {#name, JSON_FIELD_RAW, offsetof(struct raw_claims, name)}
 static const struct json_field fields[] = {
     RAW(sub),      RAW(channel), RAW(client), RAW(exp),     RAW(nbf),      RAW(expire_at),
     RAW(info),     RAW(b64info), RAW(data),   RAW(b64data), RAW(channels), RAW(subs),

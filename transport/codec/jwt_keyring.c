@@ -307,10 +307,13 @@ static const char *add_jwk(struct reading *r, const struct jwk *m, struct dun_sl
     if (dun_slice_is(m->kty, "oct"))
         return "it is a secret, which a set would show to everybody; use token.hmac_secret";
     if (dun_slice_is(m->kty, "RSA"))
-    public = rsa_key(m);
-    else if (ec && curve != NULL) public = ec_key(m, curve);
-    else if (okp && dun_slice_is(m->crv, "Ed25519")) public = ed25519_key(m);
-    else return other_kind;
+        public = rsa_key(m);
+    else if (ec && curve != NULL)
+        public = ec_key(m, curve);
+    else if (okp && dun_slice_is(m->crv, "Ed25519"))
+        public = ed25519_key(m);
+    else
+        return other_kind;
     const char *why = add_public(r, public, m->alg, kid);
     EVP_PKEY_free(public);
     return why;

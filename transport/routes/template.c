@@ -5,9 +5,9 @@
 
 static struct template_part placeholder_of(struct dun_slice inner)
 {
-    static const char *const names[] = {
-        [TEMPLATE_TOPIC] = "topic",   [TEMPLATE_LEVEL] = "level", [TEMPLATE_USER] = "user",
-        [TEMPLATE_CLIENT] = "client", [TEMPLATE_KEY] = "key",     [TEMPLATE_HEADER] = "header"};
+    static const char *const names[] = {[TEMPLATE_TOPIC] = "topic", [TEMPLATE_LEVEL] = "level",
+                                        [TEMPLATE_USER] = "user",   [TEMPLATE_CLIENT] = "client",
+                                        [TEMPLATE_KEY] = "key",     [TEMPLATE_HEADER] = "header"};
     bool has_colon = dun_slice_has(inner, ':');
     struct dun_slice name = dun_slice_take(&inner, ':');
     struct template_part p = {.type = TEMPLATE_TOPIC, .text = inner};

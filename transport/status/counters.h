@@ -186,11 +186,9 @@ enum counter_shape {
 };
 
 /* Upper bounds of the buckets in microseconds; what takes longer is in one more. */
-#define COUNTER_BOUNDS_US                                                                      \
-    {                                                                                          \
-        100, 250, 500, 1000, 2500, 5000, 10000, 25000, 50000, 100000, 250000, 500000, 1000000, \
-            2500000, 5000000                                                                   \
-    }
+#define COUNTER_BOUNDS_US                                            \
+    {100,   250,    500,    1000,   2500,    5000,    10000,  25000, \
+     50000, 100000, 250000, 500000, 1000000, 2500000, 5000000}
 
 enum {
     COUNTER_BOUNDS = 15,

@@ -137,8 +137,8 @@ struct hub_status {
 /* Returns the setting that has made the store give up an owed message. */
 static inline const char *hub_loss_cause(enum store_loss_cause cause)
 {
-    static const char *const settings[STORE_LOSS_CAUSES] = {
-        [STORE_LOSS_MEMORY] = "max_memory", [STORE_LOSS_TTL] = "history_ttl"};
+    static const char *const settings[STORE_LOSS_CAUSES] = {[STORE_LOSS_MEMORY] = "max_memory",
+                                                            [STORE_LOSS_TTL] = "history_ttl"};
     return settings[cause];
 }
 

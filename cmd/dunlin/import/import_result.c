@@ -58,7 +58,7 @@ static void write_scalar(struct dun_buf *b, struct dun_slice text)
         !isalpha(copy.data[0]) || strspn(all, plain) != text.len ||
         fnmatch("@(null|true|false|y|yes|n|no|on|off)", all, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
     dun_buf_str(b, needs_literal(all) ? RESULT_LITERAL "\"" : quotes ? "\"" : "");
-    for (size_t i = 0, n; i<text.len; i += n> 0 ? n : 1) {
+    for (size_t i = 0, n; i < text.len; i += n > 0 ? n : 1) {
         n = utf8_char(text.data + i, text.len - i);
         uint32_t c = n < 2 ? text.data[i] : text.data[i] & (0x7fU >> n);
         for (size_t k = 1; k < n; k++)

@@ -29,11 +29,12 @@ enum fault { KILL, FREEZE, STALL, LET_GO, LOSE_OPERATIONS, FAIL_RECORDS, OUTAGE,
 /* The first byte of a payload. Kafka refuses POISON with its batch, and the producer refuses HUGE. */
 enum kind { PLAIN = 'a', POISON, HUGE, UNMATCHED, RECORD };
 
-#define IMPORT_FROM(source)                                               \
-    {                                                                     \
-        .name = "in", .topic = (source), .filter = ROOT "cars/+/command", \
-        .template = "cars/{key}/command", .imports = true                 \
-    }
+#define IMPORT_FROM(source)            \
+    {.name = "in",                     \
+     .topic = (source),                \
+     .filter = ROOT "cars/+/command",  \
+     .template = "cars/{key}/command", \
+     .imports = true}
 
 /* The usual export's filter matches the imported messages too. */
 static const struct route routes[EDITIONS][WAYS] = {

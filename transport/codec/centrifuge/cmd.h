@@ -157,7 +157,7 @@ struct cmd_result {
         struct cmd_history_result history;
         struct cmd_refresh_result refresh; /* also of sub_refresh */
         struct dun_slice rpc;              /* a payload; may be empty */
-    };                                     /* the others have an empty result */
+    }; /* the others have an empty result */
 };
 
 enum cmd_push_type {

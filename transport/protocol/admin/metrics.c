@@ -357,8 +357,8 @@ static void write_traffic(struct prom *p, const struct hub_status *st, enum traf
                               "Bytes sent to the peer in the label, before encryption."},
                     [RECEIVED] = {"peer_received_bytes_total",
                                   "Bytes received from the peer in the label, after decryption."}};
-    static const char *const planes[] = {
-        [NODE_GOSSIP] = "gossip", [NODE_REPLICATION] = "replication"};
+    static const char *const planes[] = {[NODE_GOSSIP] = "gossip",
+                                         [NODE_REPLICATION] = "replication"};
     prom_family(p, families[which].name, families[which].help);
     for (uint32_t i = 0; i < st->peer_count; i++) {
         for (size_t k = 0; k < DUN_COUNT(planes); k++) {

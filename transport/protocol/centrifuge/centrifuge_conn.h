@@ -42,8 +42,8 @@ struct centrifuge_conn {
     bool refused : 1; /* connect was answered with an error, so the client has to close */
     bool awaits_pong : 1;
     bool asks_early : 1; /* the backend is asked at refresh_at_s, before the expiry */
-    bool
-        renews : 1; /* the client is told to bring a new token; else the backend is asked, if any */
+    bool renews
+        : 1; /* the client is told to bring a new token; else the backend is asked, if any */
 };
 
 struct centrifuge_conn *centrifuge_conn_create(void);

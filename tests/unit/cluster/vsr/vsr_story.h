@@ -39,7 +39,7 @@ static struct story {
     } delivered[256];
     uint32_t delivered_count;
     struct wire_frame frame;
-} * story;
+} *story;
 
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): a declared name cannot be in parentheses. */
 #define EACH_NAME(name, names) for (const char *name = (names); *name != '\0'; name++)

@@ -275,7 +275,9 @@ static void addresses_come_and_go(void **state)
 static void any_number_of_addresses_is_borne(void **state)
 {
     static const char *const lists[] = {
-        "a", "a,b,c", "a,b,c,d,e,f,g,h,i,j",
+        "a",
+        "a,b,c",
+        "a,b,c,d,e,f,g,h,i,j",
         "a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q,r,s,t,u,v,w,x,y,z,A,B,C,D,E,F", /* as many as allowed */
     };
     (void)state;

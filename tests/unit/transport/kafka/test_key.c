@@ -1,10 +1,7 @@
 #include "tests/unit/transport/codec/codec_test.h"
 #include "transport/kafka/key.h"
 
-#define BYTES(text)                               \
-    {                                             \
-        (const uint8_t *)(text), sizeof(text) - 1 \
-    }
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static void a_key_becomes_text(void **state)
 {

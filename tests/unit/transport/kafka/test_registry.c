@@ -1,10 +1,7 @@
 #include "tests/unit/transport/codec/codec_test.h"
 #include "transport/kafka/value.h"
 
-#define BYTES(text)                               \
-    {                                             \
-        (const uint8_t *)(text), sizeof(text) - 1 \
-    }
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 struct row {
     enum kafka_payload payload;

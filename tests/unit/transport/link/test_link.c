@@ -367,7 +367,7 @@ static void a_recorded_packet_is_taken_once_and_on_its_plane_only(void **state)
     uint8_t key[1][SEAL_KEY_BYTES];
     memset(key, 1, sizeof key);
     struct seal_keyring ring;
-    seal_keyring_init(&ring, (const uint8_t(*)[SEAL_KEY_BYTES])key, 1);
+    seal_keyring_init(&ring, (const uint8_t (*)[SEAL_KEY_BYTES])key, 1);
     struct seal_header h = {
         .plane = NODE_GOSSIP, .from = "x9", .to = "b2", .boot = 5, .counter = 1};
     struct dun_buf packet = {0};

@@ -35,7 +35,7 @@ static void send_valid(int fd, uint64_t counter)
     uint8_t key[1][SEAL_KEY_BYTES];
     memset(key, 1, sizeof key);
     struct seal_keyring ring;
-    seal_keyring_init(&ring, (const uint8_t(*)[SEAL_KEY_BYTES])key, 1);
+    seal_keyring_init(&ring, (const uint8_t (*)[SEAL_KEY_BYTES])key, 1);
     struct seal_header h = {
         .plane = tested, .from = "x9", .to = "b2", .boot = 5, .counter = counter};
     struct dun_buf packet = {0};

@@ -28,18 +28,9 @@ struct row {
     struct spec at_host;
 };
 
-#define LEAF                                \
-    {                                       \
-        "leaf", "issuer", -DAY, 90 * DAY, 0 \
-    }
-#define GOOD(name, issuer)           \
-    {                                \
-        name, issuer, -LONG, LONG, 0 \
-    }
-#define ENDED(name, issuer)        \
-    {                              \
-        name, issuer, -LONG, -1, 0 \
-    }
+#define LEAF {"leaf", "issuer", -DAY, 90 * DAY, 0}
+#define GOOD(name, issuer) {name, issuer, -LONG, LONG, 0}
+#define ENDED(name, issuer) {name, issuer, -LONG, -1, 0}
 
 static EVP_PKEY *keys['z' + 1];
 static char path[] = "/tmp/dunlin-test-chain-XXXXXX";

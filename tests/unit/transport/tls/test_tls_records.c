@@ -9,10 +9,7 @@
 #include <cmocka.h>
 
 /* The content of a record, with its type last. */
-#define INNER(text)                               \
-    {                                             \
-        (const uint8_t *)(text), sizeof(text) - 1 \
-    }
+#define INNER(text) {(const uint8_t *)(text), sizeof(text) - 1}
 #define DATA(text) INNER(text "\x17")
 #define ALERT(text) INNER(text "\x15")
 #define HANDSHAKE(text) INNER(text "\x16")

@@ -9,10 +9,7 @@
 #include "base/assert.h"
 #include "transport/hub/cursor/shown.h"
 
-#define BYTES(text)                               \
-    {                                             \
-        (const uint8_t *)(text), sizeof(text) - 1 \
-    }
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static void assert_bytes(size_t row, struct dun_slice got, struct dun_slice want)
 {
