@@ -46,7 +46,7 @@ packages_unit=(iproute2 nodejs npm python3 util-linux)
 # For the first tier of scripts/test, beyond packages_develop.
 packages_first=(
     "${packages_unit[@]}"
-    clang-format clang-tidy python3-venv python3-yaml shellcheck
+    clang-format-22 clang-tidy-22 python3-venv python3-yaml shellcheck
     libmosquitto-dev # The lint reads the benchmark's forwarder.
     curl dnsmasq-base faketime haproxy procps
     "${packages_kafka[@]}"
@@ -56,7 +56,7 @@ packages_have_apt || packages_first+=(prometheus) # with apt, packages_prometheu
 # For the second tier. gcc brings its own sanitizer runtimes; clang's are for fuzzing and a second opinion.
 packages_test=(
     "${packages_first[@]}"
-    clang libclang-rt-dev spin
+    clang-22 libclang-rt-22-dev spin
     libhttp-parser-dev # the releases that the upgrade tests build know no llhttp
     netcat-openbsd nftables nginx libnginx-mod-stream
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
@@ -100,7 +100,7 @@ packages_here() {
     local p
     for p in "$@"; do
         case $p in
-        clang | clang-format | clang-tidy | vagrant | shellcheck | spin | curl | python3 | npm)
+        clang-22 | clang-format-22 | clang-tidy-22 | vagrant | shellcheck | spin | curl | python3 | npm)
             command -v "$p" >/dev/null && continue
             ;;
         nodejs) command -v node >/dev/null && continue ;;

@@ -53,7 +53,7 @@ probe_package() {
     libxxhash-dev) probe_pkg_config 'libxxhash >= 0.8' ;;
     libyaml-dev) probe_pkg_config yaml-0.1 ;;
     zlib1g-dev) probe_pkg_config zlib ;;
-    libclang-rt-dev) [[ -d $(clang --print-runtime-dir 2>&1) ]] || echo "the sanitizer runtimes of clang" ;;
+    libclang-rt-22-dev) [[ -d $(clang-22 --print-resource-dir 2>&1)/lib ]] || echo "the sanitizer runtimes of clang" ;;
     python3-django | python3-yaml) probe_python /usr/bin/python3 "${1#python3-}" ;;
     python3-paho-mqtt) probe_python /usr/bin/python3 paho.mqtt ;;
     python3-venv) probe_python python3 ensurepip ;;
