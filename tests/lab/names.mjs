@@ -2,10 +2,8 @@
 // Why not the system's resolver: it may not know them, as on the host of virtual machines; and on the peers'
 // own subnet it sorts the addresses by likeness to its own (RFC 6724, rule 9), so all clients would begin
 // at the same peer.
-import { X509Certificate } from 'node:crypto';
 import dns from 'node:dns';
 import net from 'node:net';
-import tls from 'node:tls';
 
 const ANSWER_MS = 300; // then the next server is asked
 
@@ -15,11 +13,6 @@ export function askNames(servers) {
   const system = dns.lookup;
   const family = net.isIP(servers[0]); // a network has one family
   resolver.setServers(servers);
-  net.setDefaultAutoSelectFamily?.(true); // all addresses in turn, as browsers do; node 18 does not by itself
-  // Debian's Node 18 takes an IPv6 address for a DNS name, and so refuses a certificate that lists the address.
-  const checkName = tls.checkServerIdentity;
-  tls.checkServerIdentity = (host, cert) =>
-    net.isIPv6(host) && new X509Certificate(cert.raw).checkIP(host) ? undefined : checkName(host, cert);
   dns.lookup = (name, options, callback) => {
     if (net.isIP(name) !== 0 || name === 'localhost') return system(name, options, callback);
     const { all } = options;
