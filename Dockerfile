@@ -4,8 +4,12 @@
 ARG BASE=debian:13-slim
 
 FROM ${BASE} AS tools
-COPY scripts/lib/packages.sh /tmp/packages.sh
-RUN ["bash", "-ec", ". /tmp/packages.sh; packages_ensure ${packages_build[@]} busybox; apt-get clean"]
+COPY scripts/toolchain /tools/
+COPY scripts/lib/packages.sh scripts/lib/toolchain.sh /tools/lib/
+ENV PATH=/opt/toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin
+RUN bash /tools/toolchain --prefix /opt/toolchain gcc cmake python && \
+    bash -ec '. /tools/lib/packages.sh; packages_ensure "${packages_build[@]}" busybox' && \
+    apt-get clean
 
 FROM tools AS build
 WORKDIR /src

@@ -159,6 +159,8 @@ endif()
 if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND TARGET dunlind)
   dun_test(build/hardened unit 100 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/release/hardened
            $<TARGET_FILE:dunlind> $<TARGET_FILE:dunlin> $<TARGET_FILE:dunlin-bench>)
+  dun_test(build/portable unit 100 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/release/portable
+           $<TARGET_FILE:dunlind> $<TARGET_FILE:dunlin> $<TARGET_FILE:dunlin-bench>)
 endif()
 
 if(NOT DUN_SANITIZE MATCHES "thread") # these have none
@@ -197,13 +199,14 @@ dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
 if(DUN_KAFKA) # the chart knows the keys for Kafka too
-  dun_test(platform/helm_files platform 60 COMMAND /usr/bin/python3 -B ${here}/platform/helm_files.py)
+  dun_test(platform/helm_files platform 60 COMMAND ${CMAKE_SOURCE_DIR}/scripts/python ${here}/platform/helm_files.py)
 endif()
 dun_test(platform/helm platform 2400 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/platform/helm)
 dun_test(platform/helm_ipv6 platform 2400 LOAD 4 ONLINE LONG LOCK cgroups
          COMMAND env DUN_TEST_IPV6=1 ${here}/platform/helm)
 dun_test(platform/debian13 platform 3600 ALONE ONLINE LONG COMMAND ${here}/platform/debian13)
 dun_test(platform/newcomer platform 3600 ALONE ONLINE LONG COMMAND ${here}/platform/newcomer)
+dun_test(platform/toolchain platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/toolchain)
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
 
 dun_test(scripts/seeded_mistakes scripts 300 LOAD 4 ONLINE COMMAND ${here}/scripts/seeded_mistakes)
@@ -217,6 +220,7 @@ dun_test(scripts/tiers scripts 300 LOAD 2 COMMAND ${here}/scripts/test_tiers.py)
 dun_test(scripts/lint_shell scripts 120 COMMAND ${here}/scripts/lint_shell)
 dun_test(scripts/runs scripts 600 LOAD 2 COMMAND ${here}/scripts/test_runs.py)
 dun_test(scripts/without_apt scripts 120 COMMAND ${here}/scripts/without_apt)
+dun_test(scripts/toolchain scripts 120 COMMAND ${here}/scripts/toolchain)
 dun_test(scripts/hunt scripts 120 COMMAND ${here}/scripts/test_hunt.py)
 dun_test(scripts/test_previous scripts 60 COMMAND ${here}/scripts/test_test_previous.py)
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)

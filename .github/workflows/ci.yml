@@ -37,13 +37,14 @@ jobs:
           apt-get install -y --no-install-recommends ca-certificates git
           git config --system --add safe.directory '*'
       - &checkout
-        uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0
           persist-credentials: false
+      - run: scripts/toolchain
       - run: .ci/run
       - if: failure()
-        uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: test-results
           path: build/results
@@ -65,13 +66,14 @@ jobs:
     steps:
       - *install-git
       - *checkout
+      - run: scripts/toolchain gcc cmake node python
       - run: scripts/release --tag "$GITHUB_REF_NAME"
       - name: Test the files
         run: |
           . scripts/lib/packages.sh
-          packages_ensure "${packages_image[@]}" procps python3-venv
+          packages_ensure "${packages_image[@]}" node procps
           tests/release/files build/dist
-      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: files-${{ matrix.architecture }}
           path: build/dist
@@ -85,7 +87,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with:
           pattern: files-*
       # Both architectures make the chart and the npm package. The check fails unless they made the same bytes.

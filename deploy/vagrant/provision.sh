@@ -29,7 +29,9 @@ install_packages() {
 
 build_package() {
     echo "The host has no package: building it here, which takes some minutes."
-    (cd /vagrant && quietly bash scripts/package)
+    # Not in /vagrant, because a shared folder may allow no links.
+    quietly bash /vagrant/scripts/toolchain --prefix /opt/toolchain gcc cmake python
+    (cd /vagrant && PATH=/opt/toolchain/bin:$PATH quietly bash scripts/package)
     cp /vagrant/build/package/dunlin_*.deb /packages
 }
 

@@ -6,11 +6,10 @@
 # More options for cmake, set by the caller. A build directory remembers them.
 declare -a build_options=()
 
-# The code is kept free of warnings for Debian 12's headers, with GCC 16, GCC 12 and Clang 14. Others may find more.
+# The code is kept free of warnings for Debian 12's headers, with GCC 16. Others may find more.
 build_is_strict() {
     grep -sqx VERSION_CODENAME=bookworm /etc/os-release || return 1
-    # A machine that has no compiler yet will get Debian's.
-    [[ $(${CC:-cc} -dumpversion 2>/dev/null) =~ ^(12|16(\.[0-9.]+)?|14\.0\..*)?$ ]]
+    [[ $(${CC:-cc} -dumpfullversion 2>/dev/null) == 16.* ]]
 }
 
 # build_preset PRESET [TARGET...]: from the repository's root; all targets by default.

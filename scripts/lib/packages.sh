@@ -2,9 +2,12 @@
 # Why: one list, so that the quickstart, the tests and CI cannot disagree.
 # Sourced, not run. Installs only what is missing; with nothing missing it takes
 # a fraction of a second and needs neither root nor network.
+# The lists also name the tools of toolchain.sh, such as gcc and node, which are checked and never installed.
 # shellcheck shell=bash disable=SC2034
 
 packages_lib=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
+# shellcheck source=scripts/lib/toolchain.sh
+. "$packages_lib/toolchain.sh"
 
 packages_have_apt() {
     command -v apt-get >/dev/null && command -v dpkg-query >/dev/null
@@ -17,7 +20,7 @@ if grep -sqx ID=debian /etc/os-release && ! grep -qx 'VERSION_ID="1[0-2]"' /etc/
 fi
 
 packages_build=(
-    build-essential cmake ninja-build pkg-config git ca-certificates ccache
+    gcc cmake binutils libc6-dev ninja-build pkg-config git ca-certificates ccache
     libuv1-dev libnng-dev libmsgpack-dev libsodium-dev "$packages_http"
     libyaml-dev libssl-dev zlib1g-dev libxxhash-dev librdkafka-dev libcurl4-openssl-dev libunistring-dev
 )
@@ -26,27 +29,27 @@ packages_build=(
 packages_develop=("${packages_build[@]}" libcmocka-dev)
 
 # For scripts/package.
-packages_package=(dpkg-dev file python3)
+packages_package=(python dpkg-dev file)
 
 # For scripts/kafka, which gets Kafka itself from Maven.
-packages_kafka=(maven default-jdk-headless openssl)
+packages_kafka=(java maven openssl)
 
 # For tests/platform/image, in the form that packs programs which are already built.
 packages_image=(
-    buildah busybox chromium dnsmasq-base docker-compose iproute2 mosquitto-clients openssl python3-yaml runc socat
+    buildah busybox chromium dnsmasq-base docker-compose iproute2 mosquitto-clients openssl python runc socat
 )
 
 # For the other tests in tests/platform and tests/vagrant, and for the image built from source.
 packages_platform=(debootstrap debian-archive-keyring qemu-system-x86 qemu-user)
-[[ $(uname -m) == aarch64 ]] || packages_platform+=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross)
+[[ $(uname -m) == aarch64 ]] || packages_platform+=(binutils-aarch64-linux-gnu)
 
 # For scripts/test --unit, beyond packages_develop.
-packages_unit=(iproute2 nodejs npm python3 util-linux)
+packages_unit=(node python iproute2 util-linux)
 
 # For the first tier of scripts/test, beyond packages_develop.
 packages_first=(
     "${packages_unit[@]}"
-    clang-format-22 clang-tidy-22 python3-venv python3-yaml shellcheck
+    clang-format-22 clang-tidy-22 shellcheck
     libmosquitto-dev # The lint reads the benchmark's forwarder.
     curl dnsmasq-base faketime haproxy procps
     "${packages_kafka[@]}"
@@ -57,13 +60,14 @@ packages_have_apt || packages_first+=(prometheus) # with apt, packages_prometheu
 packages_test=(
     "${packages_first[@]}"
     clang-22 libclang-rt-22-dev spin
+    make # for the librdkafka of the preset tsan
     libhttp-parser-dev # the releases that the upgrade tests build know no llhttp
     netcat-openbsd nftables nginx libnginx-mod-stream
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
     chromium
     mosquitto-clients python3-paho-mqtt # real clients of MQTT
     protobuf-compiler # for the SDKs, tests/e2e/sdk
-    golang-go php-cli php-curl # for docs/build/recipes.md
+    go php-cli php-curl # for docs/build/recipes.md
     ssh socat # for the hosts of docs/run/production.md
     vagrant # validates the Vagrantfile
     "${packages_package[@]}" adduser bash-completion fish lintian mandoc systemd systemd-container zsh
@@ -95,23 +99,18 @@ packages_test_here() {
 }
 
 # packages_here PACKAGE...: without those that this machine has in another form. It may have its own
-# clang-format or Java, or a node whose package conflicts with Debian's npm: the command counts, not the package.
+# clang or Vagrant: the command counts, not the package.
 packages_here() {
     local p
     for p in "$@"; do
         case $p in
-        clang-22 | clang-format-22 | clang-tidy-22 | vagrant | shellcheck | spin | curl | python3 | npm)
+        clang-22 | clang-format-22 | clang-tidy-22 | vagrant | shellcheck | spin | curl)
             command -v "$p" >/dev/null && continue
             ;;
-        nodejs) command -v node >/dev/null && continue ;;
         # Debian's would conflict with the packages of an installed Docker.
         runc) command -v runc >/dev/null && continue ;;
         docker-compose) docker compose version >/dev/null 2>&1 && continue ;;
-        golang-go) command -v go >/dev/null && continue ;;
-        maven) command -v mvn >/dev/null && continue ;;
         protobuf-compiler) command -v protoc >/dev/null && continue ;;
-        python3-venv) python3 -c 'import ensurepip' 2>/dev/null && continue ;;
-        default-jdk-headless) command -v javac >/dev/null && continue ;;
         esac
         printf '%s\n' "$p"
     done
@@ -119,7 +118,13 @@ packages_here() {
 
 # packages_ensure PACKAGE...: installs the missing ones or exits with the reason.
 packages_ensure() {
-    local -a missing as_root=()
+    local -a missing as_root=() packages=()
+    local name
+    toolchain_need "$@"
+    for name in "$@"; do
+        [[ " ${toolchain_tools[*]} " == *" $name "* ]] || packages+=("$name")
+    done
+    set -- "${packages[@]}"
     if ! packages_have_apt; then
         . "$packages_lib/probe.sh"
         probe_packages "$@" || exit 1

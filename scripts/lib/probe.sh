@@ -25,7 +25,7 @@ probe_pkg_config() {
 
 probe_header() { # LIBRARY HEADER
     local prefixes=${CMAKE_PREFIX_PATH:-/usr/local}
-    [[ -z $(probe_package build-essential) ]] || return 0
+    [[ -z $(probe_package libc6-dev) ]] || return 0
     CPATH=${prefixes//://include:}/include${CPATH:+:$CPATH} ${CC:-cc} -E - <<<"#include <$2>" &>/dev/null ||
         echo "the library $1, with its headers"
 }
@@ -33,12 +33,10 @@ probe_header() { # LIBRARY HEADER
 probe_package() {
     case $1 in
     ca-certificates | ccache | git) ;; # the build works without them
-    build-essential) ${CC:-cc} -E - <<<'#include <stdio.h>' &>/dev/null || echo "a C compiler, with the headers of glibc" ;;
-    cmake)
-        [[ $(cmake --version 2>&1) =~ version\ ([0-9]+)\.([0-9]+) ]] && ((BASH_REMATCH[1] * 100 + BASH_REMATCH[2] >= 325)) ||
-            echo "the program cmake >= 3.25"
-        ;;
+    binutils) probe_programs ar readelf strip ;;
+    libc6-dev) ${CC:-cc} -E - <<<'#include <stdio.h>' &>/dev/null || echo "the headers of glibc" ;;
     libcmocka-dev) probe_pkg_config cmocka ;;
+    libcurl4-openssl-dev) probe_pkg_config 'libcurl >= 7.88' ;;
     libhttp-parser-dev | libllhttp-dev)
         [[ -z $(probe_pkg_config 'libllhttp >= 9.2') ]] || probe_header 'llhttp >= 9.2 or http-parser' http_parser.h
         ;;
@@ -49,28 +47,26 @@ probe_package() {
     librdkafka-dev) grep -sqx DUN_KAFKA:BOOL=OFF build/release/CMakeCache.txt || probe_pkg_config rdkafka ;;
     libsodium-dev) probe_pkg_config libsodium ;;
     libssl-dev) probe_pkg_config 'openssl >= 3' ;;
+    libunistring-dev) probe_header libunistring unistr.h ;;
     libuv1-dev) probe_pkg_config libuv ;;
     libxxhash-dev) probe_pkg_config 'libxxhash >= 0.8' ;;
     libyaml-dev) probe_pkg_config yaml-0.1 ;;
     zlib1g-dev) probe_pkg_config zlib ;;
     libclang-rt-22-dev) [[ -d $(clang-22 --print-resource-dir 2>&1)/lib ]] || echo "the sanitizer runtimes of clang" ;;
-    python3-django | python3-yaml) probe_python /usr/bin/python3 "${1#python3-}" ;;
+    python3-django) probe_python /usr/bin/python3 django ;;
     python3-paho-mqtt) probe_python /usr/bin/python3 paho.mqtt ;;
     python3-venv) probe_python python3 ensurepip ;;
     php-curl) php --ri curl &>/dev/null || echo "the extension curl for PHP" ;;
     bash-completion) [[ -d /usr/share/bash-completion ]] || echo "the folder /usr/share/bash-completion" ;;
     debian-archive-keyring) [[ -e /usr/share/keyrings/$1.gpg ]] || echo "the file /usr/share/keyrings/$1.gpg" ;;
-    default-jdk-headless) probe_programs java javac ;;
     dnsmasq-base | ninja-build | php-cli | uwsgi-*) probe_programs "${1%%-*}" ;;
     dpkg-dev) probe_programs dpkg-shlibdeps ;;
-    gcc-aarch64-linux-gnu | libc6-dev-arm64-cross) probe_programs aarch64-linux-gnu-gcc ;;
-    golang-go) probe_programs go ;;
+    binutils-aarch64-linux-gnu) probe_programs aarch64-linux-gnu-ld ;;
     iproute2) probe_programs ip ss tc ;;
-    maven) probe_programs mvn ;;
     mosquitto-clients) probe_programs mosquitto_pub mosquitto_sub ;;
     netcat-openbsd) probe_programs nc ;;
     nftables) probe_programs nft ;;
-    nodejs) probe_programs node ;;
+    p11-kit) probe_programs trust ;;
     procps) probe_programs pgrep ps ;;
     prometheus) probe_programs prometheus promtool ;;
     protobuf-compiler) probe_programs protoc ;;
@@ -91,7 +87,7 @@ probe_packages() {
     missing=$(for package in "$@"; do probe_package "$package" | sed "s/.*/  & (in Debian: $package)/"; done | sort -u)
     [[ -n $missing ]] || return 0
     printf '%s\n' "This system has no apt. Install the following with its package manager, and run this again:" "$missing" >&2
-    [[ ! $missing =~ build-essential|pkg-config ]] ||
-        echo "Libraries may be missing too: looking for them takes the compiler and pkg-config." >&2
+    [[ ! $missing =~ libc6-dev|pkg-config ]] ||
+        echo "Libraries may be missing too: looking for them takes glibc's headers and pkg-config." >&2
     return 1
 }

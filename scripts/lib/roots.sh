@@ -72,7 +72,7 @@ root_run=(unshare --mount sh -ec '
     mount --bind "$ccache" "$root/ccache"
     exec chroot "$root" env -i -C /src HOME=/root LC_ALL=C.UTF-8 CCACHE_DIR=/ccache \
         ${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} \
-        PATH=/src/build/release:/usr/sbin:/usr/bin "$@"' sh "$CACHE/ccache-roots")
+        PATH=/src/build/release:/opt/toolchain/bin:/usr/sbin:/usr/bin "$@"' sh "$CACHE/ccache-roots")
 
 # root_build_bundles DIR: makes DIR with deploy/release/bundles on Debian 13. The root stays as $CACHE/bundles.
 root_build_bundles() (
@@ -91,6 +91,9 @@ root_build_bundles() (
     fi
     rm -f "$root/complete"
     root_prepare "$root"
+    # This runs outside the root, which must not learn this machine's private authorities: the image gets its list.
+    scripts/toolchain --prefix "$root/opt/toolchain" gcc cmake python 2>"$root.log" ||
+        fail "scripts/toolchain failed: $(tail -n 40 "$root.log")"
     echo "Building on Debian 13, which takes some minutes. The log is $root.log" >&2
     "${root_run[@]}" "$root" deploy/release/bundles /src/build/bundles >"$root.log" 2>&1 </dev/null ||
         fail "the build on Debian 13 failed: $(tail -n 40 "$root.log")"

@@ -2,6 +2,8 @@
 # shellcheck shell=bash
 
 . "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/roots.sh"
+# shellcheck source=scripts/lib/toolchain.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/toolchain.sh"
 
 skip() {
     printf '%s: skipped: %s\n' "$0" "$*" >&2

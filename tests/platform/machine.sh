@@ -2,6 +2,8 @@
 # shellcheck shell=bash disable=SC2154 # the caller sets root
 
 mapfile -t machine_variables < <(env | grep -iE '^((https?|no)_proxy|pip_index_url|npm_config_registry)=')
+# Node reads the system's authorities only on request, and the way to the registries may need one of them.
+machine_variables+=(NODE_USE_SYSTEM_CA=1 SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt)
 
 # machine_create SUITE: replaces the root with a minimal Debian.
 machine_create() {

@@ -39,15 +39,17 @@ endif()
 """
 FILES = {
     ".gitignore": "build/\n",
-    "CMakeLists.txt": "cmake_minimum_required(VERSION 3.25)\nproject(p NONE)\nenable_testing()\n"
+    "CMakeLists.txt": "cmake_minimum_required(VERSION 4.4)\nproject(p NONE)\nenable_testing()\n"
     "add_subdirectory(tests)\n",
     "step": STEP,
     "source": "first\n",
     "scripts/check_new": "#!/bin/sh\n",
     "scripts/coverage": "#!/bin/sh\n./step coverage\n",
+    "scripts/python": "#!/bin/sh\n",
+    "scripts/lib/toolchain.sh": "toolchain_need() { :; }\n",
     "scripts/lint": '#!/bin/sh\n./step "lint$1"\n',
     "scripts/lib/packages.sh": "packages_ensure() { :; }; packages_here() { :; }; packages_test_here() { :; }\n"
-    'packages_die() { echo "$*"; exit 1; }; nproc() { echo 2; }\n',
+    'packages_die() { echo "$*"; exit 1; }; nproc() { echo 2; }; . scripts/lib/toolchain.sh\n',
     "scripts/lib/tools.sh": "tools_node_modules() { :; }; tools_first() { :; }; tools_all() { ./step tools; }\n",
     "tests/CMakeLists.txt": TESTS,
     "tests/harness/areas.txt": "one early\ntwo late\n",
