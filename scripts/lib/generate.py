@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Usage: scripts/generate [--check]
 
 Writes the files that have their source elsewhere. With --check, it writes nothing, and fails if one is out of date.
@@ -32,7 +31,7 @@ from typing import Any
 
 import yaml  # type: ignore[import-untyped]
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy/helm/dunlin"
 CONFIG = ROOT / "cmd/dunlind/config"
 DUNLIND = Path(os.environ.get("DUN_BIN", ROOT / "build/release")) / "dunlind"
