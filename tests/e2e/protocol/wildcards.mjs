@@ -130,7 +130,7 @@ const visit = (subscribers, since, count, check) =>
     try {
       check(seen, subscriber);
     } catch (error) {
-      throw new Error(`${subscriber.label}: ${error.message}`);
+      throw new Error(`${subscriber.label}: ${error.message}`, { cause: error });
     }
   });
 
