@@ -6,7 +6,7 @@
 # is signalled only if its command line names the node's own file, since process ids are used again.
 # shellcheck shell=bash
 
-KAFKA_VERSIONS='4.3.1 3.9.2' # the first is the default; SCRAM with Debian's librdkafka needs the second
+KAFKA_VERSIONS='4.4.0 3.9.2' # the first is the default; SCRAM with Debian's librdkafka needs the second
 KAFKA_COPY=org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
 KAFKA_JVM=(-Xms64m -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable -Xlog:all=error:stderr)
 KAFKA_READY_S=120 # a machine may be busy with the whole test suite
@@ -41,7 +41,7 @@ kafka_get() (
     if [[ ! -d $home/libs ]]; then
         printf 'Getting Kafka %s from Maven, once; it takes a minute.\n' "$1" >&2
         rm -rf "$home/part"
-        mvn -q -B -C -Dstyle.color=never -f tests/kafka/pom.xml "$KAFKA_COPY" -Dkafka.version="$1" \
+        mvn -q -B -C -Dstyle.color=never -f tests/kafka/pom.xml validate "$KAFKA_COPY" -Dkafka.version="$1" \
             -DincludeScope=runtime -DoutputDirectory="$PWD/$home/part" </dev/null >&2 ||
             kafka_die 69 "Maven could not get Kafka $1; it says why above. A test has no network, so first run:" \
                 "scripts/kafka fetch $1"
@@ -49,25 +49,21 @@ kafka_get() (
     fi
     [[ -d $home/formatted ]] || kafka_rehearse "$1" || kafka_failed 69 "$1" "Kafka $1 does not run here: $why" 1
     strict=()
-    [[ ! $(javac -version 2>&1) =~ javac\ (17|25) ]] || strict=(-Werror) # Another version may warn about more.
+    [[ ! $(javac -version 2>&1) =~ javac\ 25 ]] || strict=(-Werror) # Another version may warn about more.
     [[ $home/tool/KafkaTool.class -nt tests/kafka/KafkaTool.java ]] ||
         javac -Xlint:all "${strict[@]}" -cp "$home/libs/*" -d "$home/tool" tests/kafka/KafkaTool.java >&2 ||
         kafka_die 69 "tests/kafka/KafkaTool.java does not compile; javac says why above."
 )
 
+# tests/harness/pom.xml checks their versions.
 kafka_needs() {
-    local version
-    command -v mvn >/dev/null || kafka_die 69 "Maven is missing: apt-get install maven"
-    version=$(javac -version 2>&1) ||
-        kafka_die 69 "a Java compiler is missing: apt-get install default-jdk-headless"
-    [[ $version =~ ([0-9]+) && ${BASH_REMATCH[1]} -ge 17 ]] ||
-        kafka_die 69 "Java 17 or later is needed and this is $version:" \
-            "apt-get install default-jdk-headless, and put it first on PATH"
+    command -v mvn >/dev/null || kafka_die 69 "Maven is missing; install Maven 3.10 or later."
+    command -v javac >/dev/null || kafka_die 69 "a Java compiler is missing; install a JDK 25 or later."
 }
 
 # kafka_java VERSION: sets java, to which a class and its arguments are added.
 kafka_java() {
-    command -v java >/dev/null || kafka_die 69 "Java is missing: apt-get install default-jdk-headless"
+    command -v java >/dev/null || kafka_die 69 "Java is missing; install a JDK 25 or later."
     java=(java "${KAFKA_JVM[@]}" -XX:SharedArchiveFile="$PWD/build/kafka/$1/classes.jsa"
         -cp "$PWD/build/kafka/$1/libs/*")
 }
@@ -212,8 +208,7 @@ kafka_certificate() {
 }
 
 kafka_format() { # NODE CLUSTER_ID
-    mkdir "$dir/$1/data"
-    cp "build/kafka/$version/formatted/bootstrap.checkpoint" "$dir/$1/data/"
+    cp -r "build/kafka/$version/formatted" "$dir/$1/data"
     printf 'version=1\ncluster.id=%s\nnode.id=%s\n' "$2" "$1" >"$dir/$1/data/meta.properties"
 }
 

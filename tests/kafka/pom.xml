@@ -2,9 +2,13 @@
 <!-- The jars of a Kafka broker and its clients, for scripts/kafka, which copies them and builds nothing. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>dunlin</groupId>
+  <parent>
+    <groupId>dunlin</groupId>
+    <artifactId>tests</artifactId>
+    <version>1</version>
+    <relativePath>../harness/pom.xml</relativePath>
+  </parent>
   <artifactId>kafka-for-tests</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
@@ -16,7 +20,13 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
+    </dependency>
+    <!-- Kafka asks for version 1.7, which does not find that logger. -->
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>
