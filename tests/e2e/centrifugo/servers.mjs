@@ -29,11 +29,6 @@ export async function centrifugoProgram() {
   const GOBIN = join(root, 'build', `centrifugo-${VERSION}`);
   const program = join(GOBIN, 'centrifugo');
   if (existsSync(program)) return program;
-  const version = await mustRun('go', ['env', 'GOVERSION']).catch(() => '');
-  if (Number(/^go1\.(\d+)/.exec(version)?.[1] ?? 0) < 21) {
-    console.log('skipped: Centrifugo needs Go 1.21 or later, or DUN_CENTRIFUGO');
-    process.exit(77);
-  }
   await mustRun('go', ['install', `github.com/centrifugal/centrifugo/v6@${VERSION}`], { env: { GOBIN } });
   return program;
 }

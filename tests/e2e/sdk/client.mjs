@@ -1,11 +1,8 @@
 // The official SDK for JavaScript; see ../sdks.mjs for what it is told and says.
-import { setDefaultAutoSelectFamily } from 'node:net';
 import { createInterface } from 'node:readline';
 import { Centrifuge as Json } from 'centrifuge';
 import { Centrifuge as Protobuf } from 'centrifuge/build/protobuf';
 import WebSocket from 'ws';
-
-setDefaultAutoSelectFamily(true); // Node 18 would try only the first address of localhost, which may be ::1
 
 const [, , address, channel, framing] = process.argv;
 const binary = framing === 'protobuf';

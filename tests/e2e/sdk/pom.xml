@@ -2,9 +2,13 @@
 <!-- The jars of the SDK for Java, for tests/e2e/sdk/build, which copies them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>dunlin</groupId>
+  <parent>
+    <groupId>dunlin</groupId>
+    <artifactId>tests</artifactId>
+    <version>1</version>
+    <relativePath>../../harness/pom.xml</relativePath>
+  </parent>
   <artifactId>sdk-for-tests</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

@@ -1,5 +1,4 @@
 // What the tests of the JavaScript client put in place of the network and of time.
-// (Not the timers of node:test, which are experimental and fail in Node 18.)
 
 const turn = setImmediate;
 const timers = new Map(); // id -> { at, fn }
@@ -11,7 +10,7 @@ globalThis.setTimeout = (fn, ms) => {
   return lastId;
 };
 globalThis.clearTimeout = (id) => timers.delete(id);
-Object.defineProperty(performance, 'now', { value: () => now }); // Node 18 refuses an assignment
+performance.now = () => now;
 
 process.getBuiltinModule = undefined; // as in a browser, the client finds no resolver
 
