@@ -3,26 +3,24 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.centrifugal.centrifuge.*;
 
-public final class Subscribe {
-    private static final class News extends SubscriptionEventListener {
-        @Override
-        public void onSubscribed(Subscription sub, SubscribedEvent event) {
-            boolean lost = event.wasRecovering() && !event.getRecovered();
-            System.out.println(lost ? "messages are lost" : "subscribed");
-        }
-
-        @Override
-        public void onPublication(Subscription sub, PublicationEvent event) {
-            System.out.println(event.getOffset() + " " + new String(event.getData(), UTF_8));
-        }
+class News extends SubscriptionEventListener {
+    @Override
+    public void onSubscribed(Subscription sub, SubscribedEvent event) {
+        boolean lost = event.wasRecovering() && !event.getRecovered();
+        IO.println(lost ? "messages are lost" : "subscribed");
     }
 
-    public static void main(String[] args) throws Exception {
-        String url = System.getenv().getOrDefault("URL", "ws://127.0.0.1:8000/connection/websocket");
-        Options options = new Options();
-        options.setToken(System.getenv().getOrDefault("TOKEN", ""));
-        Client client = new Client(url, options, new EventListener() {});
-        client.newSubscription("news", new News()).subscribe();
-        client.connect();
+    @Override
+    public void onPublication(Subscription sub, PublicationEvent event) {
+        IO.println(event.getOffset() + " " + new String(event.getData(), UTF_8));
     }
+}
+
+void main() throws Exception {
+    String url = System.getenv().getOrDefault("URL", "ws://127.0.0.1:8000/connection/websocket");
+    Options options = new Options();
+    options.setToken(System.getenv().getOrDefault("TOKEN", ""));
+    Client client = new Client(url, options, new EventListener() {});
+    client.newSubscription("news", new News()).subscribe();
+    client.connect();
 }

@@ -1,9 +1,8 @@
 // Prints the messages of the channel "news". The SDK reconnects and recovers by itself.
 import { Centrifuge } from 'centrifuge';
-import WebSocket from 'ws';
 
 const url = process.env.URL ?? 'ws://127.0.0.1:8000/connection/websocket';
-const client = new Centrifuge(url, { token: process.env.TOKEN ?? '', websocket: WebSocket });
+const client = new Centrifuge(url, { token: process.env.TOKEN ?? '' });
 client.on('disconnected', ({ reason }) => console.log('disconnected:', reason));
 
 const sub = client.newSubscription('news');
