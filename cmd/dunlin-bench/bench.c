@@ -17,9 +17,8 @@ dun_err bench_servers(struct client_servers *out, struct args_server *s, char *w
     if (e != DUN_OK || s->servers != args_local_servers) return e;
     const struct client_http_options o = {.servers = out, .method = "GET", .path = "/healthz"};
     struct client_http_result r;
-    struct client_http_text text;
     struct dun_buf body = {0};
-    client_http_run(&o, &r, &body, &text);
+    client_http_run(&o, &r, &body);
     dun_buf_deinit(&body);
     (void)snprintf(chosen, sizeof chosen, "%s", r.url); /* the first, if none responded */
     s->servers = chosen;

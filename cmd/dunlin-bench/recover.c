@@ -53,7 +53,6 @@ struct recover {
     uv_loop_t loop;
     struct args_server s;
     struct client_servers servers;
-    struct dun_prng prng;
     struct recover_client *clients;
     uint64_t count, pid, after_ms;
     const char *channel;
@@ -184,7 +183,7 @@ static void publish_next(struct recover_feed *f)
                                           .answer_ms = 5000,
                                           .max_ms = 20 * 1000};
     f->in_flight = true;
-    (void)client_http_start(&r->loop, &o, &r->prng, on_published, f);
+    (void)client_http_start(&r->loop, &o, on_published, f);
     dun_buf_deinit(&body);
 }
 
@@ -337,7 +336,6 @@ static int whole_run(struct recover *r)
         f->pace.data = f;
     }
     r->clients = dun_calloc(r->count, sizeof *r->clients);
-    client_seed(&r->prng);
     int status = run(r);
     if (status == EXIT_FINE) report(r);
     r->publishing = false;

@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/args.h"
-#include "transport/client/client.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -41,14 +40,12 @@ static void ask_once(struct ask *asks, uint32_t count, struct client_http_option
                      client_http_cb cb)
 {
     uv_loop_t loop;
-    struct dun_prng prng;
     int rc = uv_loop_init(&loop);
     DUN_ASSERT(rc == 0);
-    client_seed(&prng);
     request.answer_ms = ANSWER_MS;
     for (uint32_t i = 0; i < count; i++) {
         request.servers = &asks[i].server;
-        if (asks[i].server.count > 0) (void)client_http_start(&loop, &request, &prng, cb, &asks[i]);
+        if (asks[i].server.count > 0) (void)client_http_start(&loop, &request, cb, &asks[i]);
     }
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     rc = uv_loop_close(&loop);

@@ -1,7 +1,6 @@
 /* cmd/dunlin/can_stop.c: see the header. */
 #include "cmd/dunlin/can_stop.h"
 
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/name.h"
 #include "transport/client/client.h"
@@ -27,9 +26,8 @@ static const char *advice_for(int status)
     return "try again";
 }
 
-static void on_response(void *ctx, const struct client_http_result *r)
+static void read_response(const struct client_http_result *r, struct response *out)
 {
-    struct response *out = ctx;
     if (r->e != DUN_OK) {
         (void)snprintf(out->why, sizeof out->why, "%s", r->why);
         out->temporary = true;
@@ -47,18 +45,14 @@ static void on_response(void *ctx, const struct client_http_result *r)
 static void ask_server(const char *url, struct question q, struct response *out)
 {
     struct client_servers server;
-    uv_loop_t loop;
-    struct dun_prng prng;
+    struct client_http_result result;
+    struct dun_buf body = {};
     if (client_servers_parse(&server, url, out->why, sizeof out->why) != DUN_OK) return;
     const struct client_http_options request = {
         .servers = &server, .method = q.method, .path = q.path, .answer_ms = RESPONSE_MS};
-    int rc = uv_loop_init(&loop);
-    DUN_ASSERT(rc == 0);
-    client_seed(&prng);
-    (void)client_http_start(&loop, &request, &prng, on_response, out);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
-    rc = uv_loop_close(&loop);
-    DUN_ASSERT(rc == 0);
+    client_http_run(&request, &result, &body);
+    read_response(&result, out);
+    dun_buf_deinit(&body);
 }
 
 /* Ready servers go first, because an unready one may be cut off. NULL: the quickstart's servers. */

@@ -68,7 +68,7 @@ int server_api_send(struct server_api *a, const struct server_api_call *call)
                                           .max_ms = call->max_ms ? call->max_ms : ALL_ATTEMPTS_MS,
                                           .cuts_attempt = call->cuts_attempt};
     a->response.len = 0;
-    client_http_run(&o, &a->http, &a->response, &a->text);
+    client_http_run(&o, &a->http, &a->response);
     bool is_object = a->http.e == DUN_OK && json_check_reply(a->http.body) == DUN_OK &&
                      json_type_of(a->http.body) == JSON_OBJECT;
     a->reply = is_object ? a->http.body : dun_slice("", 0);

@@ -24,7 +24,6 @@ struct server_api {
 
     /* The remaining fields describe the last call. */
     struct client_http_result http;
-    struct client_http_text text;
     struct dun_buf response;
     struct dun_slice reply;         /* the response if that is a JSON object, and otherwise empty */
     struct dun_slice result, error; /* its members; either may be empty */

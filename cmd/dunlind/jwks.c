@@ -7,14 +7,13 @@
 #include "base/text.h"
 #include "base/thread.h"
 #include "cmd/dunlind/config/config_token.h"
-#include "transport/client/client.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json.h"
-#include "transport/codec/utf8.h"
 #include "transport/tls/tls_client.h"
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -40,7 +39,6 @@ struct jwks {
     struct client_servers servers; /* of the present request */
     uint32_t redirects;            /* that led to it */
     struct tls_trust *trust;
-    struct dun_prng prng;
     uv_loop_t loop;
     uv_thread_t thread;
     uv_timer_t timer;
@@ -106,45 +104,21 @@ static const char *use(struct jwks *j, const struct client_http_result *r)
     return NULL;
 }
 
-/* Resolves a reference against the address that was asked (RFC 3986, section 5.2). The server is
- * left to resolve dots in the path. */
-static void resolve_location(const char *base, struct dun_slice location, struct dun_buf *out)
-{
-    char to[CLIENT_URL_MAX + 2];
-    utf8_for_log(location, to, sizeof to);
-    to[strcspn(to, "#")] = '\0';
-    size_t scheme = strcspn(base, ":") + 1, host = scheme + 2 + strcspn(base + scheme + 2, "/");
-    size_t path = strcspn(base, "?"), folder = path;
-    while (folder > host && base[folder - 1] != '/')
-        folder--;
-    if (to[strcspn(to, ":/?")] == ':')
-        dun_buf_str(out, to);
-    else if (to[0] == '/')
-        dun_buf_printf(out, "%.*s%s", (int)(to[1] == '/' ? scheme : host), base, to);
-    else if (to[0] == '?' && path > host)
-        dun_buf_printf(out, "%.*s%s", (int)path, base, to);
-    else
-        dun_buf_printf(out, "%.*s%s%s", (int)folder, base, folder == host ? "/" : "", to);
-    dun_buf_byte(out, '\0');
-}
-
 static void request(struct jwks *j);
 
 /* Returns why the redirect is not followed; NULL: the next request is under way. */
 static const char *follow(struct jwks *j, const struct client_http_result *r)
 {
-    struct dun_buf url = {0};
     struct client_servers next;
-    char shown[CLIENT_URL_MAX / 2];
-    resolve_location(r->url, r->location, &url);
-    const char *why = token_url_fault((const char *)url.data, &next);
-    if (j->servers.list[0].tls && strncmp((const char *)url.data, "http:", 5) == 0)
+    char url[CLIENT_URL_MAX + 2], shown[CLIENT_URL_MAX / 2];
+    (void)snprintf(url, sizeof url, "%.*s", (int)strcspn(r->location, "#"), r->location);
+    const char *why = token_url_fault(url, &next);
+    if (j->servers.list[0].tls && strncmp(url, "http:", 5) == 0)
         why = "that leads from https to http";
     if (why == NULL && j->redirects == REDIRECTS_MAX) why = "that is one redirect too many";
     if (why != NULL)
         (void)snprintf(j->why, sizeof j->why, "it redirects to %s: %s",
-                       dun_text_url(dun_slice(url.data, url.len - 1), shown, sizeof shown), why);
-    dun_buf_deinit(&url);
+                       dun_text_url(dun_slice_str(url), shown, sizeof shown), why);
     if (why != NULL) return j->why;
     j->servers = next;
     j->redirects++;
@@ -154,7 +128,7 @@ static const char *follow(struct jwks *j, const struct client_http_result *r)
 
 static bool is_redirect(const struct client_http_result *r)
 {
-    return r->e == DUN_OK && r->location.len > 0 &&
+    return r->e == DUN_OK && r->location[0] != '\0' &&
            ((r->status >= 301 && r->status <= 303) || r->status == 307 || r->status == 308);
 }
 
@@ -189,6 +163,16 @@ static void on_answer(void *ctx, const struct client_http_result *r)
     schedule(j);
 }
 
+/* A proxy has another loopback address than we, and could change keys that come without TLS. Only a
+ * loopback address may serve them so. */
+static bool is_proxied(const struct client_server *server)
+{
+    struct dun_addr addr = {};
+    strcpy(addr.host, server->host);
+    return !dun_addr_is_loopback(&addr) &&
+           (getenv("https_proxy") != NULL || getenv("HTTPS_PROXY") != NULL);
+}
+
 /* A cache on the way must not answer for the provider either. */
 static void request(struct jwks *j)
 {
@@ -196,9 +180,10 @@ static void request(struct jwks *j)
                                           .method = "GET",
                                           .path = "",
                                           .headers = dun_slice_str("Cache-Control: no-cache\r\n"),
+                                          .proxied = is_proxied(&j->servers.list[0]),
                                           .body_max = SET_MAX};
     j->servers.list[0].trust = j->trust;
-    j->asking = client_http_start(&j->loop, &o, &j->prng, on_answer, j);
+    j->asking = client_http_start(&j->loop, &o, on_answer, j);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -245,7 +230,6 @@ struct jwks *jwks_start(const struct jwks_config *c)
     j->trust = tls_trust_create(c->ca_file, "token.jwks_ca_file");
     j->seen = dun_calloc(SEEN_SLOTS, sizeof *j->seen);
     crypto_shorthash_keygen(j->hash_key);
-    client_seed(&j->prng);
     int e = uv_loop_init(&j->loop);
     DUN_ASSERT(e == 0);
     e = uv_mutex_init(&j->lock);

@@ -1,15 +1,13 @@
 /* transport/client/client_http.c: one request, as many attempts as it takes.
- * One attempt: dial, write, read head and body, then close the connection or keep it. */
+ * One attempt: dial, let libcurl make the exchange, then close the connection or keep it. */
 #include "transport/client/client_http.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/client/client.h"
 #include "transport/client/client_backoff.h"
-#include "transport/client/client_wire.h"
 #include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/field.h"
-#include "transport/codec/http.h"
 #include "transport/codec/json_obj.h"
 
 #include <sodium.h>
@@ -26,41 +24,21 @@ enum {
 
 struct client_http {
     uv_loop_t *loop;
-    struct client_places *places, own; /* places: the caller's, or `own` */
+    struct client_http_options o; /* its path, body, key and headers are copied into `exchange` */
+    struct client_places own_places; /* these two stand in for those that the caller leaves out */
+    struct client_http_kept own_kept;
+    struct client_exchange exchange;
+    struct client_http_result result;
     struct client_backoff backoff;
-    struct dun_prng *prng;
     client_http_cb cb; /* NULL once called or cancelled */
     void *ctx;
-    char method[8];
-    char *path, *api_key;
-    struct dun_buf headers, request_body;
-    struct client_http_kept *kept;
-    bool last, repeatable;
-    bool only;                    /* it has one attempt */
-    uint32_t answer_ms, body_max; /* answer_ms 0: the timer runs from the start; see whole_ms */
     uint64_t give_up_ms, switch_ms;
-    bool cuts_attempt;
-    uint32_t attempts;
-    bool unknown; /* see client_http_result */
-    struct client_dial *dial;
 
     /* of the present attempt */
-    const struct client_server *server; /* the first one before any is reached */
-    struct client_target target;
     uint64_t begun_ms;
-    char address[INET6_ADDRSTRLEN];
-    struct client_wire wire;
     uv_timer_t timer; /* answer deadline, or the wait before the next attempt */
-    struct dun_buf in, body, out, location;
-    struct http_reader reader;
-    struct http_response res;
-    struct http_body body_state;
-    bool head_done;
+    size_t progress;  /* the length of the answer's body when that deadline was set */
     bool reused;      /* the connection is a kept one */
-    bool heard;       /* a byte of the answer has come */
-    uint32_t away_ms; /* the answer's Retry-After */
-    char why[CLIENT_WHY_MAX];
-    char read_buf[16 * 1024];
 };
 
 static void attempt(struct client_http *h);
@@ -68,48 +46,47 @@ static void attempt(struct client_http *h);
 static void on_timer_closed(uv_handle_t *t)
 {
     struct client_http *h = t->data;
-    client_wire_deinit(&h->wire);
-    dun_buf_deinit(&h->headers);
-    dun_buf_deinit(&h->request_body);
-    dun_buf_deinit(&h->in);
-    dun_buf_deinit(&h->body);
-    dun_buf_deinit(&h->out);
-    dun_buf_deinit(&h->location);
-    dun_free(h->path);
-    dun_free(h->api_key);
+    dun_buf_deinit(&h->exchange.headers);
+    dun_buf_deinit(&h->exchange.body);
+    dun_buf_deinit(&h->exchange.response);
+    dun_free(h->exchange.path);
     dun_free(h);
+}
+
+void client_http_kept_deinit(struct client_http_kept *k)
+{
+    client_connection_close(&k->connection);
+    if (k->dial != NULL) client_dial_destroy(k->dial);
+    k->dial = NULL;
+}
+
+static void release(struct client_http *h)
+{
+    DUN_ASSERT(h->cb != NULL);
+    h->cb = NULL;
+    client_dial_reset(h->o.kept->dial, NULL);
+    client_http_kept_deinit(&h->own_kept);
+    if (h->own_kept.curl != NULL) client_curl_destroy(h->own_kept.curl);
+    uv_close((uv_handle_t *)&h->timer, on_timer_closed);
 }
 
 void client_http_cancel(struct client_http *h)
 {
-    DUN_ASSERT(h->cb != NULL);
-    h->cb = NULL;
-    client_wire_close(&h->wire);
-    if (h->kept != NULL) {
-        client_dial_reset(h->dial, NULL);
-    } else {
-        client_dial_destroy(h->dial);
-    }
-    uv_close((uv_handle_t *)&h->timer, on_timer_closed);
+    client_connection_close(&h->o.kept->connection);
+    release(h);
 }
 
 static void finish(struct client_http *h, dun_err e)
 {
-    struct client_http_result r = {.e = e,
-                                   .url = h->server->url,
-                                   .address = h->address,
-                                   .attempts = h->attempts,
-                                   .unknown = h->unknown};
     client_http_cb cb = h->cb;
+    h->result.e = e;
     if (e == DUN_OK) {
-        r.status = h->res.status;
-        r.body = dun_buf_view(&h->body);
-        r.location = dun_buf_view(&h->location);
-    } else {
-        r.why = h->why;
+        h->result.status = h->exchange.status;
+        h->result.body = dun_buf_view(&h->exchange.response);
+        h->result.location = h->exchange.location;
     }
-    client_http_cancel(h); /* the loop frees @h later, so @r stays valid */
-    cb(h->ctx, &r);
+    release(h); /* the loop frees @h later, so the result stays valid */
+    cb(h->ctx, &h->result);
 }
 
 static void on_wait_over(uv_timer_t *t)
@@ -117,17 +94,16 @@ static void on_wait_over(uv_timer_t *t)
     attempt(t->data);
 }
 
-/* The attempt came to nothing: h->why says why. */
+/* The attempt came to nothing: the result's `why` says why. */
 static void attempt_failed(struct client_http *h, bool has_answer)
 {
     uint64_t now = uv_now(h->loop);
-    client_wire_close(&h->wire);
-    uv_timer_stop(&h->timer);
-    uint64_t wait = client_backoff_lost(&h->backoff, now, h->prng);
-    uint64_t away = client_places_away_ms(h->places, now);
+    client_connection_close(&h->o.kept->connection);
+    uint64_t wait = client_backoff_lost(&h->backoff, now, &h->o.kept->prng);
+    uint64_t away = client_places_away_ms(h->o.places, now);
     if (wait < away) wait = away;
-    if (client_places_left(h->places, now)) wait = 0; /* first ask all, then wait */
-    if (h->only || now + wait >= h->give_up_ms) {
+    if (client_places_left(h->o.places, now)) wait = 0; /* first ask all, then wait */
+    if (h->o.max_ms == 0 || now + wait >= h->give_up_ms) {
         finish(h, has_answer ? DUN_OK : DUN_E_IO);
         return;
     }
@@ -137,15 +113,12 @@ static void attempt_failed(struct client_http *h, bool has_answer)
 /* The server was reached, but gave no whole answer. */
 static void note_broken(struct client_http *h, const char *text)
 {
-    (void)snprintf(h->why, sizeof h->why, "%.150s (%s): %.200s", h->server->url, h->address, text);
-    h->unknown |= client_wire_sent(&h->wire);
-    client_places_failed(h->places, &h->target, uv_now(h->loop));
-}
-
-static void attempt_broken(struct client_http *h, const char *text)
-{
-    note_broken(h, text);
-    attempt_failed(h, false);
+    struct client_http_result *r = &h->result;
+    (void)snprintf(r->why, sizeof r->why, "%.150s (%s): %.200s", r->url,
+                   h->o.proxied ? "https_proxy and no_proxy apply" : r->address, text);
+    r->unknown |= h->exchange.sent;
+    client_places_failed(h->o.places, &h->o.kept->target, uv_now(h->loop));
+    client_connection_close(&h->o.kept->connection);
 }
 
 /* The code of an API error; 0: the body is none. */
@@ -155,34 +128,24 @@ static uint64_t api_error_code(struct dun_slice body)
     return field_u64(field(body, "error"), "code");
 }
 
-static void keep(struct client_http *h)
-{
-    client_places_good(h->places, &h->target);
-    if (h->last || !h->res.keep_alive || !h->body_state.done || h->in.len > 0) return;
-    uv_read_stop((uv_stream_t *)h->wire.tcp);
-    h->wire.tcp->data = NULL;
-    h->kept->wire = (struct client_wire){.tcp = h->wire.tcp, .tls = h->wire.tls};
-    h->kept->target = h->target;
-    dun_buf_deinit(&h->wire.out);
-    h->wire = (struct client_wire){.in = h->wire.in};
-}
-
 static void answered(struct client_http *h)
 {
-    if (h->kept != NULL) {
-        keep(h);
-        finish(h, DUN_OK);
-        return;
+    struct client_http_kept *k = h->o.kept;
+    const struct client_exchange *x = &h->exchange;
+    bool again = false;
+    if (h->o.last || !client_connection_is_usable(k->connection))
+        client_connection_close(&k->connection);
+    if (k == &h->own_kept) {
+        uint64_t code = api_error_code(dun_buf_view(&x->response));
+        /* 502 and 504 are a proxy's: it asked a server, and got no answer. */
+        if (code == CMD_ERR_OUTCOME_UNKNOWN || x->status == 502 || x->status == 504)
+            h->result.unknown = true;
+        again = x->status >= 500 || code == CMD_ERR_INTERNAL || code == CMD_ERR_TOO_MANY_REQUESTS ||
+                code == CMD_ERR_OUTCOME_UNKNOWN;
     }
-    uint64_t code = api_error_code(dun_buf_view(&h->body));
-    /* 502 and 504 are a proxy's: it asked a server, and got no answer. */
-    if (code == CMD_ERR_OUTCOME_UNKNOWN || h->res.status == 502 || h->res.status == 504)
-        h->unknown = true;
-    bool again = h->res.status >= 500 || code == CMD_ERR_INTERNAL ||
-                 code == CMD_ERR_TOO_MANY_REQUESTS || code == CMD_ERR_OUTCOME_UNKNOWN;
-    if (!again) client_places_good(h->places, &h->target);
-    if (h->away_ms > 0)
-        client_places_away(h->places, &h->target, uv_now(h->loop), h->away_ms, h->prng);
+    if (!again) client_places_good(h->o.places, &k->target);
+    if (k == &h->own_kept && x->retry_after_ms > 0)
+        client_places_away(h->o.places, &k->target, uv_now(h->loop), x->retry_after_ms, &k->prng);
     if (again) {
         attempt_failed(h, true);
     } else {
@@ -190,270 +153,162 @@ static void answered(struct client_http *h)
     }
 }
 
-/* Eats what has been received; true while more is wanted. */
-static bool take_input(struct client_http *h)
+static void on_exchange_done(void *ctx, const char *error)
 {
-    size_t used = 0;
-    while (!h->head_done) {
-        dun_err e = http_read_response(&h->reader, h->in.data, h->in.len, false, &h->res, &used);
-        if (e == DUN_E_MORE) return true;
-        if (e != DUN_OK) {
-            attempt_broken(h,
-                           e == DUN_E_TOO_BIG
-                               ? "its answer has more than 64 headers, or 16 KiB of them"
-                               : "it does not speak HTTP; check the port, and http:// or https://");
-            return false;
-        }
-        h->away_ms = client_retry_after_ms(&h->res); /* its headers are in the buffer */
-        struct dun_slice location;
-        h->location.len = 0;
-        if (h->res.status / 100 == 3 && http_find(&h->res.headers, "Location", &location))
-            dun_buf_slice(&h->location, location);
-        dun_buf_drop_front(&h->in, used);
-        if (h->res.status < 200) continue;
-        h->head_done = true;
-        http_body_init(&h->body_state, &h->res);
+    struct client_http *h = ctx;
+    const struct client_exchange *x = &h->exchange;
+    if (error == NULL) {
+        answered(h);
+        return;
     }
-    while (!h->body_state.done) {
-        struct dun_slice piece = {NULL, 0};
-        used = 0;
-        dun_err e = http_body_next(&h->body_state, h->in.data, h->in.len, &piece, &used);
-        if (e == DUN_OK) dun_buf_slice(&h->body, piece);
-        dun_buf_drop_front(&h->in, used);
-        if (e == DUN_E_MORE) return true;
-        if (e != DUN_OK || h->body.len > h->body_max) {
-            attempt_broken(h, e != DUN_OK ? "its answer is broken" : "its answer is too long");
-            return false;
-        }
+    bool may_repeat = !x->heard && (h->o.repeatable || !x->sent);
+    if (h->reused && !x->heard) *(x->sent ? &h->o.kept->died : &h->o.kept->dropped) = true;
+    if (may_repeat && h->reused) {
+        /* Some servers close after each answer without saying so, and any may close when idle. */
+        h->result.unknown |= x->sent;
+        client_connection_close(&h->o.kept->connection);
+        attempt(h);
+        return;
     }
-    answered(h);
-    return false;
+    note_broken(h, error);
+    /* A port forwarder accepts connections also in an address family that its server lacks, and
+     * closes them. Another address of the name may work. */
+    if (may_repeat && h->o.whole_ms != 0 && client_places_left(h->o.places, uv_now(h->loop))) {
+        client_dial_start(h->o.kept->dial);
+    } else {
+        attempt_failed(h, false);
+    }
 }
-
-static void on_alloc(uv_handle_t *t, size_t suggested, uv_buf_t *buf)
-{
-    struct client_http *h = t->data;
-    (void)suggested;
-    *buf = h != NULL ? uv_buf_init(h->read_buf, sizeof h->read_buf) : uv_buf_init(NULL, 0);
-}
-
-/* Some servers close after each answer without saying so, and any may close an idle connection.
- * true: the request is on its way again. */
-static bool repeat_after_close(struct client_http *h)
-{
-    h->kept->died = true;
-    if (!h->repeatable) return false;
-    h->unknown = true;
-    client_wire_close(&h->wire);
-    if (h->answer_ms != 0) uv_timer_stop(&h->timer);
-    attempt(h);
-    return true;
-}
-
-/* A port forwarder accepts connections also in an address family that its server lacks, and closes
- * them. true: the request goes to another address of the name. */
-static bool try_next_address(struct client_http *h, const char *end)
-{
-    if (h->answer_ms != 0 || (!h->repeatable && client_wire_sent(&h->wire)) ||
-        !client_places_left(h->places, uv_now(h->loop)))
-        return false;
-    note_broken(h, end);
-    client_wire_close(&h->wire);
-    client_dial_start(h->dial);
-    return true;
-}
-
-static void on_answer_timeout(uv_timer_t *t);
 
 /* On a slow link a long answer takes longer than answer_ms, and so would every further attempt. So
- * its time begins again with each PROGRESS_BYTES. @before: the length of the body so far. */
-static void note_progress(struct client_http *h, size_t before)
-{
-    if (h->answer_ms != 0 && h->body.len / PROGRESS_BYTES > before / PROGRESS_BYTES)
-        uv_timer_start(&h->timer, on_answer_timeout, h->answer_ms, 0);
-}
-
-static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
-{
-    struct client_http *h = stream->data;
-    struct dun_slice bytes;
-    if (h == NULL || n == 0) return;
-    const char *end = client_wire_read(&h->wire, n, buf->base, &bytes);
-    dun_buf_slice(&h->in, bytes);
-    h->heard |= bytes.len > 0;
-    size_t before = h->body.len;
-    if (bytes.len > 0 && !take_input(h)) return;
-    note_progress(h, before);
-    if (end != NULL && !h->heard && (h->reused ? repeat_after_close(h) : try_next_address(h, end)))
-        return;
-    if (end == CLIENT_WIRE_END && h->head_done && h->res.body_kind == HTTP_BODY_UNTIL_CLOSE)
-        answered(h);
-    else if (end != NULL)
-        attempt_broken(h, end == CLIENT_WIRE_END ? "it closed the connection without a whole answer"
-                                                 : end);
-}
-
+ * it gets that time again for as long as it grows by PROGRESS_BYTES. */
 static void on_answer_timeout(uv_timer_t *t)
 {
     struct client_http *h = t->data;
-    if (h->wire.tcp != NULL) {
-        if (h->switch_ms < h->answer_ms) h->switch_ms *= 2;
-        attempt_broken(h, "no answer in time");
-        return;
+    if (h->o.kept->connection == NULL) {
+        (void)snprintf(h->result.why, sizeof h->result.why, "cannot connect in time: %s",
+                       h->o.places->count > 0 ? "no address answers"
+                                              : "the name server does not answer");
+        finish(h, DUN_E_IO);
+    } else if (h->o.whole_ms == 0 && h->exchange.response.len >= h->progress + PROGRESS_BYTES) {
+        h->progress = h->exchange.response.len;
+        uv_timer_start(t, on_answer_timeout, h->o.answer_ms, 0);
+    } else {
+        if (h->switch_ms < h->o.answer_ms) h->switch_ms *= 2;
+        note_broken(h, "no answer in time");
+        attempt_failed(h, false);
     }
-    (void)snprintf(h->why, sizeof h->why, "cannot connect in time: %s",
-                   h->places->count > 0 ? "no address answers" : "the name server does not answer");
-    finish(h, DUN_E_IO);
-}
-
-static void write_request(struct client_http *h)
-{
-    char host[DUN_HOST_PORT_MAX + 1];
-    char target[CLIENT_PATH_MAX + 512];
-    struct dun_buf extra = {0};
-    client_server_authority(h->server, host);
-    (void)snprintf(target, sizeof target, "%s%s", h->server->path, h->path);
-    if (target[0] == '\0') strcpy(target, "/");
-    if (h->kept == NULL || h->last) dun_buf_str(&extra, "Connection: close\r\n");
-    if (!http_lines_have(dun_buf_view(&h->headers), dun_slice_str("User-Agent")))
-        dun_buf_str(&extra, CLIENT_USER_AGENT);
-    dun_buf_slice(&extra, dun_buf_view(&h->headers));
-    if (h->request_body.len > 0) dun_buf_str(&extra, "Content-Type: application/json\r\n");
-    if (h->api_key != NULL) dun_buf_printf(&extra, "X-API-Key: %s\r\n", h->api_key);
-    dun_buf_byte(&extra, 0);
-    h->out.len = 0;
-    http_write_request(&h->out, h->method, dun_slice_str(target), dun_slice_str(host),
-                       (const char *)extra.data, dun_buf_view(&h->request_body));
-    dun_buf_deinit(&extra);
 }
 
 /* How long the server that was just reached may be silent. */
 static uint64_t patience_ms(const struct client_http *h)
 {
-    uint64_t now = uv_now(h->loop), ms = h->answer_ms;
+    uint64_t now = uv_now(h->loop), ms = h->o.answer_ms + (h->o.proxied ? CLIENT_LOOKUP_MS : 0);
     uint64_t switch_ms = h->switch_ms + SWITCH_TRIPS * (now - h->begun_ms);
     uint64_t left_ms = h->give_up_ms > now + LAST_WAIT_MS ? h->give_up_ms - now : LAST_WAIT_MS;
-    if (!h->only && switch_ms < ms && client_places_left(h->places, now)) ms = switch_ms;
-    return h->cuts_attempt && left_ms < ms ? left_ms : ms;
+    if (h->o.max_ms != 0 && switch_ms < ms && client_places_left(h->o.places, now)) ms = switch_ms;
+    return h->o.cuts_attempt && left_ms < ms ? left_ms : ms;
 }
 
-/* Errors of libuv. */
-static int send_request(struct client_http *h, const struct client_target *to)
+/* Sends the request to the kept target: on @tcp, or else on the kept connection or through a proxy. */
+static void send_request(struct client_http *h, uv_tcp_t *tcp)
 {
-    h->target = *to;
-    h->server = &h->places->servers->list[to->server];
-    client_address_print(&to->address, h->address, sizeof h->address);
-    h->wire.tcp->data = h;
-    write_request(h);
-    int status = client_wire_write(&h->wire, dun_buf_view(&h->out));
-    if (status == 0) status = uv_read_start((uv_stream_t *)h->wire.tcp, on_alloc, on_read);
-    uint64_t upload_ms = h->request_body.len / PROGRESS_BYTES * PROGRESS_MS;
-    if (status == 0 && h->answer_ms != 0)
+    struct client_http_kept *k = h->o.kept;
+    const struct client_server *server = &h->o.servers->list[k->target.server];
+    uint64_t upload_ms = h->exchange.body.len / PROGRESS_BYTES * PROGRESS_MS;
+    h->result.url = server->url;
+    client_address_print(&k->target.address, h->result.address, sizeof h->result.address);
+    if (k->connection == NULL)
+        k->connection = client_connection_open(k->curl, server, tcp, h->result.address);
+    client_connection_send(k->connection, &h->exchange);
+    h->progress = 0;
+    if (h->o.whole_ms == 0)
         uv_timer_start(&h->timer, on_answer_timeout, patience_ms(h) + upload_ms, 0);
-    return status;
-}
-
-/* false: there is no kept connection, or the server has closed it or spoken since. */
-static bool send_on_kept(struct client_http *h)
-{
-    if (h->kept == NULL || h->kept->wire.tcp == NULL) return false;
-    h->wire = h->kept->wire;
-    h->kept->wire = (struct client_wire){0};
-    if (client_wire_is_silent(&h->wire) && send_request(h, &h->kept->target) == 0) return true;
-    h->kept->dropped = true;
-    client_wire_close(&h->wire);
-    return false;
 }
 
 static void on_dialled(void *ctx, dun_err e, uv_tcp_t *tcp, const struct client_target *to,
                        const char *why)
 {
     struct client_http *h = ctx;
-    if (e != DUN_OK) {
-        if (!h->only || h->why[0] == '\0') /* else another address was reached, which says more */
-            (void)snprintf(h->why, sizeof h->why, "cannot connect: %s", why);
-        attempt_failed(h, false);
+    if (e == DUN_OK) {
+        h->o.kept->target = *to;
+        send_request(h, tcp);
         return;
     }
-    client_wire_open(&h->wire, tcp, &h->places->servers->list[to->server]);
-    int status = send_request(h, to);
-    if (status != 0 && !try_next_address(h, uv_strerror(status)))
-        attempt_broken(h, uv_strerror(status));
+    /* If another address was reached, its error says more. */
+    if (h->o.max_ms != 0 || h->result.why[0] == '\0')
+        (void)snprintf(h->result.why, sizeof h->result.why, "cannot connect: %s", why);
+    attempt_failed(h, false);
 }
 
 static void attempt(struct client_http *h)
 {
-    h->attempts++;
+    struct client_http_kept *k = h->o.kept;
+    h->result.attempts++;
     h->begun_ms = uv_now(h->loop);
-    h->in.len = h->body.len = 0;
-    h->head_done = h->heard = false;
-    memset(&h->reader, 0, sizeof h->reader);
-    h->reused = send_on_kept(h);
-    if (h->reused) return;
-    if (h->only) {
-        client_dial_start_only(h->dial);
+    if (k->connection != NULL && !client_connection_is_usable(k->connection)) {
+        k->dropped = true;
+        client_connection_close(&k->connection);
+    }
+    h->reused = k->connection != NULL;
+    if (h->reused || h->o.proxied) {
+        send_request(h, NULL);
+    } else if (h->o.max_ms == 0) {
+        client_dial_start_only(k->dial);
     } else {
-        client_dial_start(h->dial);
+        client_dial_start(k->dial);
     }
 }
 
-/* A kept dial outlives the request, so that a slow resolver's answer is not lost. */
-static struct client_dial *dial_for(struct client_http *h, uint32_t connect_ms)
+static void write_request(struct client_http *h)
 {
-    struct client_dial *d = h->kept != NULL ? h->kept->dial : NULL;
-    if (d == NULL) d = client_dial_create(h->loop, h->places, connect_ms, h->prng, on_dialled, h);
-    if (h->kept != NULL) h->kept->dial = d;
-    client_dial_reset(d, h);
-    return d;
-}
-
-void client_http_kept_deinit(struct client_http_kept *k)
-{
-    client_wire_close(&k->wire);
-    if (k->dial != NULL) client_dial_destroy(k->dial);
-    k->dial = NULL;
+    struct client_exchange *x = &h->exchange;
+    *x = (struct client_exchange){.post = strcmp(h->o.method, "POST") == 0,
+                                  .path = dun_strdup(h->o.path),
+                                  .response_max =
+                                      h->o.body_max != 0 ? h->o.body_max : CLIENT_HTTP_BODY_MAX,
+                                  .done = on_exchange_done,
+                                  .ctx = h};
+    DUN_ASSERT(x->post || strcmp(h->o.method, "GET") == 0);
+    dun_buf_slice(&x->body, h->o.body);
+    dun_buf_slice(&x->headers, h->o.headers);
+    if (h->o.last) dun_buf_str(&x->headers, "Connection: close\r\n");
+    if (h->o.api_key != NULL) dun_buf_printf(&x->headers, "X-API-Key: %s\r\n", h->o.api_key);
 }
 
 struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_options *o,
-                                      struct dun_prng *p, client_http_cb cb, void *ctx)
+                                      client_http_cb cb, void *ctx)
 {
-    struct client_http *h = dun_calloc(1, sizeof *h);
     DUN_ASSERT(cb != NULL);
-    DUN_ASSERT(strlen(o->method) < sizeof h->method);
-    h->loop = loop;
-    h->server = &o->servers->list[0];
-    h->places = o->places != NULL ? o->places : &h->own;
-    if (o->places == NULL) client_places_init(&h->own, o->servers);
-    DUN_ASSERT(h->places->servers == o->servers);
-    h->prng = p;
-    h->cb = cb;
-    h->ctx = ctx;
-    (void)snprintf(h->method, sizeof h->method, "%s", o->method);
-    h->path = dun_strdup(o->path);
-    if (o->api_key != NULL) h->api_key = dun_strdup(o->api_key);
-    dun_buf_slice(&h->headers, o->headers);
-    dun_buf_slice(&h->request_body, o->body);
-    DUN_ASSERT(o->kept == NULL || o->places != NULL);
+    DUN_ASSERT(o->places == NULL || o->places->servers == o->servers);
+    DUN_ASSERT(o->kept == NULL || (o->places != NULL && o->whole_ms != 0));
     DUN_ASSERT(o->whole_ms == 0 || o->max_ms == 0);
-    h->kept = o->kept;
-    h->dial = dial_for(h, o->connect_ms);
-    h->last = o->last;
-    h->repeatable = o->repeatable;
-    h->only = o->max_ms == 0;
-    h->body_max = o->body_max != 0 ? o->body_max : CLIENT_HTTP_BODY_MAX;
-    h->answer_ms = o->answer_ms != 0 ? o->answer_ms : CLIENT_HTTP_ANSWER_MS;
-    h->give_up_ms = uv_now(loop) + o->max_ms;
-    h->switch_ms = SWITCH_MS;
-    h->cuts_attempt = o->cuts_attempt;
-    h->backoff.ms_base = 100; /* someone waits for the answer */
-    h->backoff.ms_max = 1000;
-    int status = uv_timer_init(loop, &h->timer);
-    DUN_ASSERT(status == 0);
-    h->timer.data = h;
-    if (o->whole_ms != 0) {
-        h->answer_ms = 0;
-        uv_timer_start(&h->timer, on_answer_timeout, o->whole_ms, 0);
+    struct client_http *h = dun_malloc(sizeof *h);
+    *h = (struct client_http){.loop = loop,
+                              .o = *o,
+                              .result.url = o->servers->list[0].url,
+                              .backoff = {.ms_base = 100, .ms_max = 1000}, /* someone waits */
+                              .cb = cb,
+                              .ctx = ctx,
+                              .give_up_ms = uv_now(loop) + o->max_ms,
+                              .switch_ms = SWITCH_MS};
+    if (o->answer_ms == 0) h->o.answer_ms = CLIENT_HTTP_ANSWER_MS;
+    if (o->places == NULL) client_places_init(h->o.places = &h->own_places, o->servers);
+    if (o->kept == NULL) {
+        h->o.kept = &h->own_kept;
+        h->o.last = true;
+        h->own_kept.curl = client_curl_create(loop);
     }
+    struct client_http_kept *k = h->o.kept;
+    if (k->dial == NULL) {
+        client_seed(&k->prng);
+        k->dial = client_dial_create(loop, h->o.places, o->connect_ms, &k->prng, on_dialled, h);
+    }
+    client_dial_reset(k->dial, h);
+    write_request(h);
+    (void)uv_timer_init(loop, &h->timer);
+    h->timer.data = h;
+    if (o->whole_ms != 0) uv_timer_start(&h->timer, on_answer_timeout, o->whole_ms, 0);
     attempt(h);
     return h;
 }
@@ -461,8 +316,6 @@ struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_
 struct run {
     struct client_http_result *r;
     struct dun_buf *body;
-    struct client_http_text *text;
-    bool done;
 };
 
 static void on_run_done(void *ctx, const struct client_http_result *r)
@@ -471,27 +324,19 @@ static void on_run_done(void *ctx, const struct client_http_result *r)
     *run->r = *r;
     dun_buf_slice(run->body, r->body);
     run->r->body = dun_buf_view(run->body);
-    (void)snprintf(run->text->why, sizeof run->text->why, "%s", r->why != NULL ? r->why : "");
-    (void)snprintf(run->text->address, sizeof run->text->address, "%s", r->address);
-    run->r->why = run->text->why;
-    run->r->address = run->text->address;
-    run->done = true;
 }
 
 void client_http_run(const struct client_http_options *o, struct client_http_result *r,
-                     struct dun_buf *body, struct client_http_text *text)
+                     struct dun_buf *body)
 {
-    struct run run = {r, body, text, false};
-    struct dun_prng prng;
+    struct run run = {r, body};
     uv_loop_t loop;
-    client_seed(&prng);
     int rc = uv_loop_init(&loop);
     DUN_ASSERT(rc == 0);
-    (void)client_http_start(&loop, o, &prng, on_run_done, &run);
+    (void)client_http_start(&loop, o, on_run_done, &run);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     rc = uv_loop_close(&loop);
     DUN_ASSERT(rc == 0);
-    DUN_ASSERT(run.done);
 }
 
 void client_publish_body(struct dun_buf *b, struct dun_slice channel, struct dun_slice data,

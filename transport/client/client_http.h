@@ -14,9 +14,9 @@
 #define DUN_TRANSPORT_CLIENT_CLIENT_HTTP_H
 
 #include "base/buf.h"
+#include "transport/client/client_curl.h"
 #include "transport/client/client_dial.h"
 #include "transport/client/client_servers.h"
-#include "transport/client/client_wire.h"
 
 enum {
     CLIENT_HTTP_ANSWER_MS = 8000,    /* one attempt; a publish may wait for a failover */
@@ -24,14 +24,15 @@ enum {
     CLIENT_KEY_LEN = 32,             /* hex digits of a generated idempotency key */
 };
 
-/* What stays between two requests with the same `places`. Zero-initialise. */
+/* What stays between two requests with the same `places`. Set `curl`, and zero the rest. */
 struct client_http_kept {
-    struct client_wire wire; /* the owner may close it, or take it away */
+    struct client_curl *curl;             /* borrowed */
+    struct client_connection *connection; /* between requests, the owner may close or take it */
     struct client_target target;
-    struct client_dial *dial;
-    bool
-        dropped; /* the server has closed a kept connection while it was idle; the owner clears it */
-    bool died;   /* likewise with a request on it, before the first byte of the answer */
+    struct client_dial *dial; /* outlives a request, so that a slow resolver's answer is not lost */
+    struct dun_prng prng;
+    bool dropped; /* the server has closed the connection while it was idle; the owner clears it */
+    bool died;    /* likewise with a request on it, before the first line of the answer */
 };
 void client_http_kept_deinit(struct client_http_kept *k); /* while no request uses it */
 
@@ -40,7 +41,7 @@ struct client_http_options {
     /* What earlier requests learned about these servers; borrowed until the end, and used by one
      * request at a time. NULL: nothing. */
     struct client_places *places;
-    const char *method;       /* "GET" */
+    const char *method;       /* "GET" or "POST" */
     const char *path;         /* "/api/publish"; the server's own prefix goes before */
     struct dun_slice body;    /* copied; JSON when not empty */
     const char *api_key;      /* NULL = none */
@@ -50,6 +51,7 @@ struct client_http_options {
     struct client_http_kept *kept;
     bool last;         /* with `kept`: asks the server to close the connection after its answer */
     bool repeatable;   /* with `kept`: if that connection dies, the request is sent on a new one */
+    bool proxied;      /* for one server and one attempt: obeys https_proxy and no_proxy */
     uint32_t body_max; /* of the answer; 0 = CLIENT_HTTP_BODY_MAX */
     uint32_t connect_ms; /* per address; 0 = CLIENT_CONNECT_MS */
     uint32_t answer_ms;  /* one attempt; 0 = CLIENT_HTTP_ANSWER_MS */
@@ -60,35 +62,30 @@ struct client_http_options {
 };
 
 struct client_http_result {
-    dun_err e;                 /* DUN_OK: some server answered, whatever the status */
-    int status;                /* HTTP status */
-    struct dun_slice body;     /* borrowed */
-    struct dun_slice location; /* that header, of a status 3xx; borrowed until the callback ends */
-    const char *url;           /* the server asked last */
-    const char *address;       /* its address; "" if none was reached */
+    dun_err e;             /* DUN_OK: some server answered, whatever the status */
+    int status;            /* HTTP status */
+    struct dun_slice body; /* borrowed */
+    const char *location;  /* where a status 3xx leads, or ""; borrowed until the callback ends */
+    const char *url;       /* the server asked last */
+    char address[INET6_ADDRSTRLEN]; /* its address; "" if none was reached */
     uint32_t attempts;
     /* An unconfirmed attempt may have taken effect, or may still. Without meaning when the last
      * answer is a success. */
     bool unknown;
-    const char *why; /* when e != DUN_OK: what was tried and what happened */
+    char why[CLIENT_WHY_MAX]; /* when e != DUN_OK: what was tried and what happened */
 };
 
 struct client_http;
 typedef void (*client_http_cb)(void *ctx, const struct client_http_result *r);
 
 struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_options *o,
-                                      struct dun_prng *p, client_http_cb cb, void *ctx);
+                                      client_http_cb cb, void *ctx);
 void client_http_cancel(struct client_http *h);
 
-/* The strings that an answer borrows from when the request is gone. */
-struct client_http_text {
-    char why[CLIENT_WHY_MAX], address[INET6_ADDRSTRLEN];
-};
-
 /* Waits for the answer, on a loop of its own: for tools with nothing else to do. *body gets the
- * answer's body (the caller deinits it); @r borrows from it and from @text. */
+ * answer's body (the caller deinits it); @r borrows from it. */
 void client_http_run(const struct client_http_options *o, struct client_http_result *r,
-                     struct dun_buf *body, struct client_http_text *text);
+                     struct dun_buf *body);
 
 /* The body of a publish for POST /api/publish. @data: JSON. @key: idempotency key, "" = none. */
 void client_publish_body(struct dun_buf *b, struct dun_slice channel, struct dun_slice data,

@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/list.h"
-#include "transport/client/client.h"
 #include "transport/codec/http.h"
 
 enum {
@@ -40,13 +39,14 @@ struct line { /* one connection */
 struct client_pool {
     struct client_pool_options o;
     struct client_servers servers;
-    struct dun_prng prng;
+    struct client_curl *curl;
     uv_timer_t timer;
     struct dun_list waiting; /* requests, oldest first */
     size_t bytes;            /* of these */
     uint32_t doubts; /* probes that have to stay open before connections are reused; see (4) */
-    struct client_wire probe; /* an idle connection that shows whether the server keeps them */
-    uint64_t probe_ms;        /* with one: when to look at it; without: none is taken before */
+    struct client_connection
+        *probe;        /* an idle connection that shows whether the server keeps them */
+    uint64_t probe_ms; /* with one: when to look at it; without: none is taken before */
     struct line lines[];
 };
 
@@ -89,7 +89,7 @@ static struct client_pool_request *take_next(struct client_pool *p, uint64_t now
 
 static bool wants_probe(const struct client_pool *p, uint64_t now_ms)
 {
-    return p->doubts > 0 && p->probe.tcp == NULL && now_ms >= p->probe_ms;
+    return p->doubts > 0 && p->probe == NULL && now_ms >= p->probe_ms;
 }
 
 /* Learns from the request that @l has just ended. */
@@ -99,21 +99,21 @@ static void review_reuse(struct client_pool *p, struct line *l, uint64_t now_ms)
     if (p->o.repeatable) return;
     if (k->died || k->dropped) p->doubts = DOUBTS;
     if (k->died) {
-        client_wire_close(&p->probe);
+        client_connection_close(&p->probe);
         p->probe_ms = now_ms + DISTRUST_MS;
     }
     k->died = k->dropped = false;
-    if (!wants_probe(p, now_ms) || k->wire.tcp == NULL) return;
-    p->probe = k->wire;
+    if (!wants_probe(p, now_ms) || k->connection == NULL) return;
+    p->probe = k->connection;
     p->probe_ms = now_ms + PROBE_MS;
-    k->wire = (struct client_wire){0};
+    k->connection = NULL;
 }
 
 static void review_probe(struct client_pool *p, uint64_t now_ms)
 {
-    if (p->probe.tcp == NULL || now_ms < p->probe_ms) return;
-    p->doubts = client_wire_is_silent(&p->probe) ? p->doubts - 1 : DOUBTS;
-    client_wire_close(&p->probe);
+    if (p->probe == NULL || now_ms < p->probe_ms) return;
+    p->doubts = client_connection_is_usable(p->probe) ? p->doubts - 1 : DOUBTS;
+    client_connection_close(&p->probe);
 }
 
 /* ---- requests ---- */
@@ -134,7 +134,7 @@ static void on_answer(void *ctx, const struct client_http_result *result)
     l->request = NULL;
     l->used_ms = uv_now(l->pool->timer.loop);
     review_reuse(l->pool, l, l->used_ms);
-    if (l->pool->doubts > 0) client_wire_close(&l->kept.wire);
+    if (l->pool->doubts > 0) client_connection_close(&l->kept.connection);
     send_next(l);
     finish(l->pool, r, result);
 }
@@ -158,7 +158,7 @@ static void send_next(struct line *l)
     struct client_pool_request *r = l->request = take_next(p, now_ms);
     struct dun_buf headers = {0};
     if (r == NULL) return;
-    if (p->doubts > 0) client_wire_close(&l->kept.wire);
+    if (p->doubts > 0) client_connection_close(&l->kept.connection);
     write_headers(p, dun_slice(r->bytes, r->headers_len), &headers);
     struct client_http_options o = {.servers = &p->servers,
                                     .places = &l->places,
@@ -173,7 +173,7 @@ static void send_next(struct line *l)
                                     .body_max = p->o.body_max,
                                     .connect_ms = p->o.timeout_ms,
                                     .whole_ms = (uint32_t)(r->until_ms - now_ms)};
-    l->http = client_http_start(p->timer.loop, &o, &p->prng, on_answer, l);
+    l->http = client_http_start(p->timer.loop, &o, on_answer, l);
     dun_buf_deinit(&headers);
 }
 
@@ -195,16 +195,16 @@ static void on_tick(uv_timer_t *t)
     struct client_pool *p = t->data;
     const struct client_http_result late = {.e = DUN_E_OVERLOADED,
                                             .url = p->servers.list[0].url,
-                                            .address = "",
                                             .why = "all connections to it were busy"};
     uint64_t now_ms = uv_now(t->loop);
     while (first_waiting(p) != NULL && too_late_ms(p, first_waiting(p)) <= now_ms)
         finish(p, take(p, first_waiting(p)), &late);
     review_probe(p, now_ms);
-    bool in_use = p->probe.tcp != NULL;
+    bool in_use = p->probe != NULL;
     for (struct line *l = p->lines; l < p->lines + p->o.connections; l++) {
-        if (now_ms - l->used_ms >= IDLE_MS) client_wire_close(&l->kept.wire);
-        in_use |= l->request != NULL || l->kept.wire.tcp != NULL;
+        if (l->request == NULL && now_ms - l->used_ms >= IDLE_MS)
+            client_connection_close(&l->kept.connection);
+        in_use |= l->request != NULL || l->kept.connection != NULL;
     }
     if (in_use) arm(p);
 }
@@ -245,11 +245,12 @@ struct client_pool *client_pool_create(uv_loop_t *loop, const struct client_pool
     p->o = *o;
     p->servers.list[0].trust = o->trust;
     p->doubts = o->repeatable ? 0 : 1;
-    client_seed(&p->prng);
+    p->curl = client_curl_create(loop);
     uv_timer_init(loop, &p->timer);
     p->timer.data = p;
     for (uint32_t i = 0; i < o->connections; i++) {
         p->lines[i].pool = p;
+        p->lines[i].kept.curl = p->curl;
         client_places_init(&p->lines[i].places, &p->servers);
     }
     return p;
@@ -261,7 +262,8 @@ void client_pool_close(struct client_pool *p)
         if (l->request != NULL) client_http_cancel(l->http);
         client_http_kept_deinit(&l->kept);
     }
-    client_wire_close(&p->probe);
+    client_connection_close(&p->probe);
+    client_curl_destroy(p->curl);
     uv_close((uv_handle_t *)&p->timer, NULL);
 }
 

@@ -12,7 +12,10 @@
 
 #include "transport/client/client_http.h"
 
-enum { CLIENT_POOL_BYTES_MAX = 16 << 20 };
+enum {
+    CLIENT_POOL_BYTES_MAX = 16 << 20,
+    CLIENT_POOL_FILES = 2 /* libcurl opens these beside the connections */
+};
 
 struct client_pool_options {
     const char *url;               /* one that client_servers_url() takes */

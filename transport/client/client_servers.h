@@ -16,7 +16,7 @@ enum {
     CLIENT_WEIGHT_MAX = 1000,
 };
 
-#define CLIENT_USER_AGENT "User-Agent: dunlin/" DUN_VERSION "\r\n"
+#define CLIENT_NAME "dunlin/" DUN_VERSION /* for User-Agent */
 
 struct client_server {
     char url[CLIENT_URL_MAX + 1]; /* for messages: without the weight, and with *** for a query */

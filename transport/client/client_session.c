@@ -257,7 +257,7 @@ void client_session_open(struct client_session *s, uint64_t now_ms, const char *
         (void)snprintf(query, sizeof query, "?ping_interval=%u", s->wanted_ping_s);
     (void)snprintf(target, sizeof target, "%s/connection/websocket%s", path, query);
     ws_write_request(&s->out, dun_slice_str(host), dun_slice_str(target), s->key, NULL,
-                     CLIENT_USER_AGENT);
+                     "User-Agent: " CLIENT_NAME "\r\n");
     state_set(s, CLIENT_UPGRADING);
 }
 
@@ -276,7 +276,8 @@ static void say_connect(struct client_session *s)
     client_session_flush(s);
 }
 
-uint32_t client_retry_after_ms(const struct http_response *res)
+/* How long a server wants to be left alone after its refusal; 0: it does not say. */
+static uint32_t retry_after_ms(const struct http_response *res)
 {
     struct dun_slice value;
     uint32_t seconds = 0;
@@ -310,7 +311,7 @@ static size_t recv_upgrade(struct client_session *s)
     if (res.status == 400) hint = " (if that port has TLS, write https://)";
     client_session_end(s, false, res.status, "it answered the WebSocket upgrade with HTTP %d%s",
                        res.status, hint);
-    s->end.away_ms = client_retry_after_ms(&res);
+    s->end.away_ms = retry_after_ms(&res);
     return 0;
 }
 

@@ -203,10 +203,6 @@ dun_err client_session_subscribe(struct client_session *s, const char *channel,
 dun_err client_session_publish(struct client_session *s, uint64_t now_ms, struct dun_slice channel,
                                struct dun_slice data, client_answer_cb cb, void *ctx) DUN_MUST_USE;
 
-/* How long a server wants to be left alone, by the Retry-After of its refusal; 0 = it does not say.
- */
-uint32_t client_retry_after_ms(const struct http_response *res);
-
 /* Advice to append to the message about a connect that the server has closed with @code; or "". */
 const char *client_connect_hint(uint32_t code, bool has_token);
 

@@ -4,11 +4,10 @@
 #include "base/alloc.h"
 #include "transport/tls/tls_client.h"
 
-#include <errno.h>
 #include <netinet/tcp.h>
 #include <string.h>
 
-const char CLIENT_WIRE_END[] = "the server closed the connection";
+static const char CLIENT_WIRE_END[] = "the server closed the connection";
 
 struct write_op {
     uv_write_t req;
@@ -75,19 +74,6 @@ void client_wire_open(struct client_wire *w, uv_tcp_t *tcp, const struct client_
     w->tls = tls_client_create(server->trust, name);
     int status = client_wire_write(w, dun_slice("", 0));
     (void)status; /* shows as a failed read */
-}
-
-bool client_wire_sent(const struct client_wire *w)
-{
-    return w->tls == NULL || tls_client_begun(w->tls);
-}
-
-bool client_wire_is_silent(const struct client_wire *w)
-{
-    uv_os_fd_t fd;
-    char byte;
-    return uv_fileno((uv_handle_t *)w->tcp, &fd) == 0 &&
-           recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN;
 }
 
 uint32_t client_wire_round_trip_ms(const struct client_wire *w)

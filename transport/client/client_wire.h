@@ -22,16 +22,10 @@ void client_wire_deinit(struct client_wire *w);
  * failed read. */
 int client_wire_write(struct client_wire *w, struct dun_slice bytes) DUN_MUST_USE;
 /* @n, @base: as libuv read them; @n may be an error. Sets *out to the server's bytes, valid until
- * the next call; empty if there are none yet. Returns NULL, or why the connection has ended:
- * CLIENT_WIRE_END or a text. */
+ * the next call; empty if there are none yet. Returns NULL, or why the connection has ended. */
 const char *client_wire_read(struct client_wire *w, ssize_t n, const char *base,
                              struct dun_slice *out);
-/* May the server have got something of what was written? */
-bool client_wire_sent(const struct client_wire *w);
-/* For a connection that is not being read: false if the server has closed it, or sent something. */
-bool client_wire_is_silent(const struct client_wire *w);
 /* The smoothed round trip of the socket; 0: unknown. */
 uint32_t client_wire_round_trip_ms(const struct client_wire *w);
-extern const char CLIENT_WIRE_END[]; /* the server has closed it in good order */
 
 #endif

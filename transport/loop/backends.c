@@ -58,7 +58,7 @@ static void cancel(void *handle)
 
 static uint32_t connections(const struct backend_options *o, uint32_t kind)
 {
-    return o->urls[kind] == NULL ? 0 : kind == BACKEND_EVENTS ? 1 : o->connections;
+    return kind == BACKEND_EVENTS ? 1 : o->connections;
 }
 
 /* An application may act on these, for example store the message. The others are questions, or
@@ -72,7 +72,7 @@ uint32_t backends_files(const struct backend_options *o)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < BACKEND_KINDS; i++)
-        count += connections(o, i) + (o->urls[i] != NULL && !is_repeatable(i));
+        if (o->urls[i] != NULL) count += connections(o, i) + !is_repeatable(i) + CLIENT_POOL_FILES;
     return count;
 }
 

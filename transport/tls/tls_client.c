@@ -13,14 +13,12 @@
 #include <pthread.h>
 #include <stdio.h>
 
-enum { PIECE = 16 * 1024, WHY_MAX = 300 };
+enum { PIECE = 16 * 1024 };
 
 struct tls_client {
     SSL *ssl;
-    const char *setting;    /* of its struct tls_trust */
     struct dun_buf waiting; /* to be sent after the handshake */
-    char why[WHY_MAX];
-    char refused[TLS_SUBJECT_MAX]; /* the certificate at which the verification failed */
+    struct tls_check check;
 };
 
 struct tls_trust {
@@ -33,20 +31,41 @@ static SSL_CTX *host_context;
 static pthread_once_t host_once = PTHREAD_ONCE_INIT;
 static SSL_CTX *tool_context; /* see tls_client_trust(); NULL: the host's */
 
-static int on_verified(int valid, X509_STORE_CTX *check)
+static bool is_signer_unknown(long verified)
 {
-    const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-    struct tls_client *t = SSL_get_app_data(ssl);
-    const X509 *cert = X509_STORE_CTX_get_current_cert(check);
-    if (!valid && cert != NULL) tls_certificate_subject(cert, t->refused);
-    return valid;
+    return verified == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
+           verified == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
+           verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT ||
+           verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+           verified == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE ||
+           verified == X509_V_ERR_CERT_SIGNATURE_FAILURE;
+}
+
+/* @check: NULL for our own connections, which share their context. */
+static int verify_chain(X509_STORE_CTX *chain, void *check)
+{
+    if (X509_verify_cert(chain) == 1) return 1;
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls_check *v = check != NULL ? check : SSL_get_app_data(ssl);
+    int error = X509_STORE_CTX_get_error(chain);
+    char subject[TLS_SUBJECT_MAX];
+    size_t len = (size_t)snprintf(v->why, sizeof v->why, "its certificate is refused: %.100s",
+                                  X509_verify_cert_error_string(error));
+    if (is_signer_unknown(error)) {
+        snprintf(v->why + len, sizeof v->why - len, "; name who signed it with %s", v->setting);
+    } else if (error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID) {
+        tls_certificate_subject(X509_STORE_CTX_get_current_cert(chain), subject);
+        snprintf(v->why + len, sizeof v->why - len, " (%s)", subject);
+    }
+    return 0;
 }
 
 static SSL_CTX *make_context(void)
 {
     SSL_CTX *ctx = tls_context_create(TLS_client_method());
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, on_verified);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_cert_verify_callback(ctx, verify_chain, NULL);
     return ctx;
 }
 
@@ -103,16 +122,33 @@ dun_err tls_client_trust(const char *file)
     return load_authorities(tool_context, file) ? DUN_OK : DUN_E_CONFIG;
 }
 
+void tls_check_init(struct tls_check *check, const struct tls_trust *trust)
+{
+    SSL_CTX *context = trust != NULL ? trust->context : tool_context;
+    *check = (struct tls_check){.context = context != NULL ? context : context_of_host(),
+                                .setting = trust != NULL ? trust->setting : "--ca FILE"};
+}
+
+/* The library may add authorities to its context's own store, so ours is a separate one. */
+void tls_check_apply(struct tls_check *check, void *ssl_ctx)
+{
+    SSL_CTX *ours = check->context;
+    SSL_CTX_set1_verify_cert_store(ssl_ctx, SSL_CTX_get_cert_store(ours));
+    SSL_CTX_set1_param(ssl_ctx, SSL_CTX_get0_param(ours));
+    SSL_CTX_set_options(ssl_ctx, SSL_CTX_get_options(ours));
+    SSL_CTX_set_min_proto_version(ssl_ctx, SSL_CTX_get_min_proto_version(ours));
+    SSL_CTX_set_cert_verify_callback(ssl_ctx, verify_chain, check);
+}
+
 struct tls_client *tls_client_create(const struct tls_trust *trust, const char *host)
 {
     uint8_t address[16];
-    SSL_CTX *context = trust != NULL ? trust->context : tool_context;
     struct tls_client *t = dun_calloc(1, sizeof *t);
-    t->setting = trust != NULL ? trust->setting : "--ca FILE";
-    t->ssl = SSL_new(context != NULL ? context : context_of_host());
+    tls_check_init(&t->check, trust);
+    t->ssl = SSL_new(t->check.context);
     DUN_ASSERT(t->ssl != NULL);
     SSL_set_bio(t->ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
-    SSL_set_app_data(t->ssl, t);
+    SSL_set_app_data(t->ssl, &t->check);
     SSL_set_connect_state(t->ssl);
     if (inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1) {
         X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), host);
@@ -131,34 +167,12 @@ void tls_client_destroy(struct tls_client *t)
     dun_free(t);
 }
 
-static bool is_signer_unknown(long verified)
-{
-    return verified == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
-           verified == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
-           verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT ||
-           verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
-           verified == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE ||
-           verified == X509_V_ERR_CERT_SIGNATURE_FAILURE;
-}
-
 static dun_err fail(struct tls_client *t)
 {
-    if (t->why[0] != '\0') return DUN_E_IO; /* the first reason is the cause of the others */
-    long verified = SSL_get_verify_result(t->ssl);
+    if (t->check.why[0] != '\0') return DUN_E_IO; /* the first reason is the cause of the others */
     const char *reason = ERR_reason_error_string(ERR_peek_error());
-    if (is_signer_unknown(verified))
-        snprintf(t->why, sizeof t->why,
-                 "its certificate is refused: %s; name who signed it with %s",
-                 X509_verify_cert_error_string(verified), t->setting);
-    else if (verified == X509_V_ERR_CERT_HAS_EXPIRED || verified == X509_V_ERR_CERT_NOT_YET_VALID)
-        snprintf(t->why, sizeof t->why, "its certificate is refused: %s (%s)",
-                 X509_verify_cert_error_string(verified), t->refused);
-    else if (verified != X509_V_OK)
-        snprintf(t->why, sizeof t->why, "its certificate is refused: %s",
-                 X509_verify_cert_error_string(verified));
-    else
-        snprintf(t->why, sizeof t->why, "no TLS: %s",
-                 reason == NULL ? "the server went away" : reason);
+    snprintf(t->check.why, sizeof t->check.why, "no TLS: %s",
+             reason == NULL ? "the server went away" : reason);
     return DUN_E_IO;
 }
 
@@ -195,7 +209,7 @@ void tls_client_send(struct tls_client *t, struct dun_slice plain, struct dun_bu
 
 void tls_client_end(struct tls_client *t, struct dun_buf *out)
 {
-    if (!tls_client_begun(t) || t->why[0] != '\0') return;
+    if (!SSL_is_init_finished(t->ssl) || t->check.why[0] != '\0') return;
     SSL_shutdown(t->ssl);
     take_output(t, out);
 }
@@ -220,12 +234,7 @@ dun_err tls_client_receive(struct tls_client *t, struct dun_slice bytes, struct 
     }
 }
 
-bool tls_client_begun(const struct tls_client *t)
-{
-    return SSL_is_init_finished(t->ssl) == 1;
-}
-
 const char *tls_client_why(const struct tls_client *t)
 {
-    return t->why;
+    return t->check.why;
 }

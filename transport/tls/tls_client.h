@@ -23,6 +23,18 @@ bool tls_trust_is_readable(const char *file);    /* does it hold a certificate? 
  * of this host. Errors: DUN_E_CONFIG. */
 dun_err tls_client_trust(const char *file) DUN_MUST_USE;
 
+/* The check of one connection's server. */
+struct tls_check {
+    void *context;       /* private */
+    const char *setting; /* private */
+    char why[300];       /* why the connection has failed, and what to do; "": it has not */
+};
+
+/* For a library that makes its own connections, and checks the host's name. Call init() before the
+ * library uses OpenSSL, because it ends the process if that is misconfigured. @trust may be NULL. */
+void tls_check_init(struct tls_check *check, const struct tls_trust *trust);
+void tls_check_apply(struct tls_check *check, void *ssl_ctx); /* to the library's SSL_CTX */
+
 struct tls_client *tls_client_create(const struct tls_trust *trust, const char *host);
 void tls_client_destroy(struct tls_client *t); /* NULL is fine */
 
@@ -35,8 +47,6 @@ dun_err tls_client_receive(struct tls_client *t, struct dun_slice bytes,
                            struct dun_buf *plain) DUN_MUST_USE;
 /* Appends close_notify to @out, unless the connection has failed or never begun. */
 void tls_client_end(struct tls_client *t, struct dun_buf *out);
-/* Is the handshake complete? Before it, the server has got nothing of what was sent. */
-bool tls_client_begun(const struct tls_client *t);
 /* Why it failed, and what to do. */
 const char *tls_client_why(const struct tls_client *t);
 

@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "cmd/dunlin/table.h"
-#include "transport/client/client.h"
 #include "transport/codec/json_obj.h"
 
 #include <stdio.h>
@@ -18,7 +17,7 @@ static void get_readyz(struct dev_probe *probe, struct client_servers *server,
                                           .path = "/readyz",
                                           .connect_ms = PROBE_MS,
                                           .answer_ms = PROBE_MS};
-    probe->request = client_http_start(probe->loop, &o, &probe->prng, done, probe);
+    probe->request = client_http_start(probe->loop, &o, done, probe);
 }
 
 static void on_admin_reply(void *ctx, const struct client_http_result *r)
@@ -70,7 +69,6 @@ void dev_probe_init(struct dev_probe *probe, uv_loop_t *loop, const struct dev_p
 {
     probe->loop = loop;
     probe->request = NULL;
-    client_seed(&probe->prng);
     set_local_server(&probe->client, peer->client_port);
     set_local_server(&probe->admin, peer->admin_port);
     dev_probe_reset(probe);

@@ -9,7 +9,6 @@
 
 struct dev_probe {
     uv_loop_t *loop;
-    struct dun_prng prng;
     struct client_servers client, admin;
     struct client_http *request; /* NULL: none is under way */
 

@@ -8,7 +8,6 @@
 #include "cmd/dunlin/table.h"
 #include "cmd/dunlin/top/top_screen.h"
 #include "cmd/dunlin/top/top_terminal.h"
-#include "transport/client/client.h"
 #include "transport/codec/json_obj.h"
 
 #include <stdio.h>
@@ -88,19 +87,17 @@ static int request(struct top *t, struct client_http_options o, struct dun_buf *
 {
     struct client_servers one = {.count = 1};
     struct exchange x = {.t = t, .body = body};
-    struct dun_prng prng;
     uv_loop_t loop;
     one.list[0] = t->admins.list[t->at];
     one.list[0].weight = 1;
     o.servers = &one;
     o.answer_ms = ANSWER_MS;
     body->len = 0;
-    client_seed(&prng);
     int rc = uv_loop_init(&loop);
     DUN_ASSERT(rc == 0);
     (void)uv_timer_init(&loop, &x.key_check);
     x.key_check.data = &x;
-    x.http = client_http_start(&loop, &o, &prng, on_response, &x);
+    x.http = client_http_start(&loop, &o, on_response, &x);
     uv_timer_start(&x.key_check, on_key_check, KEY_CHECK_MS, KEY_CHECK_MS);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     rc = uv_loop_close(&loop);

@@ -1,15 +1,17 @@
 // The way to a backend: real servers, TLS, names with several addresses, headers and deadlines.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
 import https from 'node:https';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
-import { dunlind } from '../lib/env.mjs';
+import { dunlin, dunlind } from '../lib/env.mjs';
 import { dunlindWithHosts } from '../lib/hosts.mjs';
 import { request } from '../lib/http.mjs';
 import { newKeyPair } from '../lib/keys.mjs';
@@ -188,6 +190,112 @@ story('requests have a User-Agent, the static headers, and no default port in Ho
   assert.match(check({ static_headers: { Host: 'a' } }), /static_headers\.host: the peer decides on this header/);
   assert.match(check({ static_headers: { A: 'b\r\nC: d' } }), /static_headers\.a: has a line break/);
   assert.match(check({ connect_url: 'https://ann:hunter2@app.example/' }), /^(?![^]*hunter2)[^]*go into backend\.static_headers/);
+});
+
+story('a request goes out as it was written, and a redirect or a cookie has no effect', async () => {
+  const backend = await startBackend(({ kind }, res) => {
+    res.setHeader('Set-Cookie', 'a=b');
+    return kind === 'rpc' ? void res.writeHead(307, { Location: '/elsewhere' }).end() : admit();
+  });
+  const path = 'a/../b/./%7e%2F//c?d=%2f&';
+  const home = scratchDir();
+  writeFileSync(join(home, '.netrc'), 'default login ann password hunter2\n');
+  const config = configOf(backend.url, { connect_url: `${backend.url}/${path}`, headers: ['X-Empty'] });
+  const raw = await connected(await startPeer(config, { HOME: home }), {}, { headers: { 'X-Empty': '' } });
+  assert.equal((await raw.ask({ rpc: { data: 'a'.repeat(60_000) } })).error.code, 1000);
+  assert.deepEqual(backend.requests.map(({ kind }) => kind), [path, 'rpc']);
+  for (const { headers } of backend.requests) {
+    const names = Object.keys(headers).filter((name) => name !== 'connection');
+    assert.deepEqual(names.sort(), ['content-length', 'content-type', 'host', 'user-agent', 'x-empty']);
+  }
+  await run(dunlin, ['pub', 'news', '-', '--server', backend.url], { input: `"${'a'.repeat(1_048_570)}"` }).exited;
+  const long = backend.requests.at(-1).headers;
+  assert.ok(long['content-length'] > 2 ** 20, 'libcurl would send Expect with a body of this size');
+  assert.equal(long.expect, undefined);
+});
+
+story('a certificate for another host is refused, and so is a port without TLS', async () => {
+  const tls = makeCertificate(dir, 'elsewhere', { names: ['DNS:elsewhere.test'] });
+  const backend = await startBackend(admit, tls);
+  const peer = await startPeer(configOf(backend.url, { ca_file: tls.cert }));
+  await assert.rejects(connected(peer), /"code":100/);
+  await peer.logged(/backend_failed .*its certificate is refused: hostname mismatch/);
+  assert.deepEqual(backend.requests, []);
+  const mistaken = await startPeer(configOf((await startBackend(admit)).url.replace('http:', 'https:')));
+  await assert.rejects(connected(mistaken), /"code":100/);
+  await mistaken.logged(/backend_failed .*no TLS: wrong version number/);
+});
+
+story('key sets come through https_proxy, and nothing else does', async (t) => {
+  // libcurl takes a name below localhost for the loopback address, and asks no name server.
+  const tls = makeCertificate(dir, 'proxied', { names: ['DNS:keys.localhost', 'IP:127.0.0.1'] });
+  const keys = [newKeyPair('ed25519').publicKey.export({ format: 'jwk' })];
+  const answer = ({ kind }) => (kind === 'keys' ? { keys } : admit());
+  const [plain, secure] = [await startBackend(answer), await startBackend(answer, tls)];
+  const asked = [];
+  const proxy = http.createServer((req, res) => res.writeHead(502).end(void asked.push(req.url)));
+  proxy.on('connect', (req, socket) => {
+    asked.push(req.url);
+    socket.on('error', () => {});
+    if (req.headers['proxy-authorization'] !== `Basic ${btoa('ann:hunter2')}`) return void socket.end('HTTP/1.1 407 No\r\n\r\n');
+    socket.write('HTTP/1.1 200 OK\r\n\r\n');
+    socket.pipe(connect(secure.port, '127.0.0.1').on('error', () => socket.destroy())).pipe(socket);
+  });
+  await once(proxy.listen(await freePort(), '127.0.0.1'), 'listening');
+  t.after(() => proxy.close());
+  const address = `127.0.0.1:${proxy.address().port}`;
+  const variables = (url) => ({ http_proxy: url, https_proxy: url, all_proxy: url, no_proxy: '', NO_PROXY: '' });
+  const env = variables(`http://ann:hunter2@${address}`);
+  const start = (jwks_url, more, backend) =>
+    startPeer(JSON.stringify({ backend, token: { audience: 'app', jwks_url, jwks_ca_file: tls.cert } }), { ...env, ...more });
+  const named = `https://keys.localhost:${secure.port}/keys`;
+
+  await (await start(named)).logged(/jwks_loaded/);
+  assert.deepEqual(asked.splice(0), [`keys.localhost:${secure.port}`]);
+
+  await (await start(named, { no_proxy: 'example.test,keys.localhost' })).logged(/jwks_loaded/);
+  for (const { url } of [plain, secure]) {
+    const peer = await start(`${url}/keys`, {}, { connect_url: `${url}/connect`, ca_file: tls.cert });
+    await peer.logged(/jwks_loaded/);
+    await connected(peer);
+    const { status, stderr } = await run(dunlin, ['status', '--server', peer.statusUrl], { env }).exited;
+    assert.equal(status, 0, stderr);
+  }
+  assert.deepEqual(asked, []);
+
+  for (const [url, why] of [
+    [`http://ann:hunter3@${address}`, /jwks_failed .*https_proxy.*the proxy responds with HTTP 407/],
+    [`wrong://ann:hunter3@${address}`, /jwks_failed .*https_proxy/],
+  ]) {
+    const peer = await start(named, variables(url));
+    await peer.logged(why);
+    assert.doesNotMatch(peer.log.join('\n'), /hunter/);
+  }
+  const untrusting = await startPeer(JSON.stringify({ token: { audience: 'app', jwks_url: named } }), env);
+  await untrusting.logged(/jwks_failed .*name who signed it with token\.jwks_ca_file"/);
+});
+
+story('a name server that is silent holds up neither clients nor the stop', async (t) => {
+  if (!isRoot) return console.log('skipped: only root may replace /etc/hosts for a process');
+  let questions = '';
+  const address = `127.77.${(process.pid >> 8) & 255}.${process.pid & 255}`; // two builds may be tested at once
+  const silent = createSocket({ type: 'udp4', reuseAddr: true }, (packet) => (questions += packet));
+  await once(silent.bind(53, address), 'listening');
+  t.after(() => silent.close());
+  const [resolver, program] = [join(dir, 'resolv.conf'), join(dir, 'with_resolver')];
+  writeFileSync(resolver, `nameserver ${address}\noptions timeout:30 attempts:5\n`);
+  const inner = `mount --bind ${resolver} /etc/resolv.conf && exec ${dunlind} "$@"`;
+  writeFileSync(program, `#!/bin/sh\nexec unshare --mount sh -c '${inner}' sh "$@"\n`, { mode: 0o755 });
+  const backend = { connect_url: (await startBackend(admit)).url, rpc_url: 'http://application.test/' };
+  const config = JSON.stringify({ workers: 1, backend, token: { audience: 'app', jwks_url: 'https://keys.test/' } });
+  const cluster = await new Cluster({ peers: 1, config, env: { https_proxy: 'http://gateway.test:3128', no_proxy: '', NO_PROXY: '' } }).plan();
+  const [peer] = cluster.peers;
+  peer.program = program;
+  await cluster.start();
+  (await connected(peer)).batch({ rpc: { data: 1 } });
+  await until('both names are asked for', 20_000, () => questions.includes('gateway') && questions.includes('application'));
+  await connected(peer);
+  await peer.terminate(60_000); // the lookups take 150 s
 });
 
 story('the log says when an answer has too many headers', async () => {

@@ -334,6 +334,7 @@ struct http_run {
     dun_err e;
     int status;
     uint32_t attempts;
+    size_t body_len;
     char why[CLIENT_WHY_MAX];
 };
 
@@ -345,7 +346,8 @@ static void on_http(void *ctx, const struct client_http_result *r)
     h->status = r->status;
     h->attempts = r->attempts;
     h->unknown = r->unknown;
-    if (r->why != NULL) (void)snprintf(h->why, sizeof h->why, "%s", r->why);
+    h->body_len = r->body.len;
+    (void)snprintf(h->why, sizeof h->why, "%s", r->why);
 }
 
 /* @places: learns about the servers of @list; NULL: nobody does. */
@@ -353,13 +355,11 @@ static void http_publish_by(struct fixture *f, const char *list, struct client_p
                             uint32_t max_ms, struct http_run *h)
 {
     struct client_servers servers;
-    struct dun_prng p;
     struct dun_buf body = {0};
     char why[256], key[CLIENT_KEY_LEN + 1];
     memset(h, 0, sizeof *h);
     assert_int_equal(client_servers_parse(&servers, list, why, sizeof why), DUN_OK);
     if (places != NULL) client_places_init(places, &servers);
-    client_seed(&p);
     client_publish_key(key);
     client_publish_body(&body, dun_slice_str("c"), dun_slice_str("{\"a\":1}"), key);
     const struct client_http_options o = {.servers = &servers,
@@ -368,7 +368,7 @@ static void http_publish_by(struct fixture *f, const char *list, struct client_p
                                           .path = "/api/publish",
                                           .body = dun_buf_view(&body),
                                           .max_ms = max_ms};
-    (void)client_http_start(&f->loop, &o, &p, on_http, h);
+    (void)client_http_start(&f->loop, &o, on_http, h);
     UNTIL(f, h->done);
     dun_buf_deinit(&body);
 }
@@ -470,18 +470,16 @@ static void a_response_has_time_while_it_moves(void **state)
     struct fixture *f = *state;
     struct fake_server *server = &f->servers[0];
     struct client_servers servers;
-    struct dun_prng p;
     char list[200], why[256];
     start_servers(f, 1, list, sizeof list);
     server->mute = true;
     assert_int_equal(client_servers_parse(&servers, list, why, sizeof why), DUN_OK);
-    client_seed(&p);
     const struct client_http_options o = {
         .servers = &servers, .method = "GET", .path = "/long", .answer_ms = ANSWER_MS};
     for (uint32_t stalls = 0; stalls < 2; stalls++) {
         struct http_run h = {0};
         struct dun_buf b = {0};
-        (void)client_http_start(&f->loop, &o, &p, on_http, &h);
+        (void)client_http_start(&f->loop, &o, on_http, &h);
         UNTIL(f, server->http_requests > stalls && server->conn_count == 1);
         dun_buf_printf(&b, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n", PIECES * PIECE);
         for (int i = 0; i < (stalls ? 1 : PIECES); i++) {
@@ -495,6 +493,59 @@ static void a_response_has_time_while_it_moves(void **state)
         }
         UNTIL(f, h.done);
         assert_int_equal(h.e == DUN_OK, !stalls);
+    }
+}
+
+/* The server sends the row's text, then its filler 2000 times, and closes the connection. */
+static void responses_are_whole_and_bounded_or_refused(void **state)
+{
+    static const struct {
+        const char *text, *filler;
+        const char *why; /* NULL: the status is 200, and the body "hello" */
+    } t[] = {
+        {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", "", NULL},
+        {"HTTP/1.0 200 OK\r\n\r\nhello", "", NULL},
+        {"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n\r\nhello", "", NULL},
+        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\nA: b\r\n\r\n", "",
+         NULL},
+        {"", "", "without a whole answer"},
+        {"HTTP/1.1 200 OK\r\nContent-Le", "", "without a whole answer"},
+        {"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n", "", "without a whole answer"},
+        {"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello", "", "without a whole answer"},
+        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhel", "",
+         "without a whole answer"},
+        {"SSH-2.0-x\r\n", "", "does not speak HTTP"},
+        {"HTTP/1.1 200 OK\r\n\r\n", "a", "too long"},
+        {"HTTP/1.1 200 OK\r\n", "A: b\r\n", "64 headers"},
+        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n", "A: b\r\n", "64 headers"},
+        {"", "HTTP/1.1 100 Continue\r\n\r\n", "16 KiB"},
+    };
+    struct fixture *f = *state;
+    struct fake_server *server = &f->servers[0];
+    struct client_servers servers;
+    char list[200], why[256];
+    start_servers(f, 1, list, sizeof list);
+    server->mute = true;
+    assert_int_equal(client_servers_parse(&servers, list, why, sizeof why), DUN_OK);
+    const struct client_http_options o = {
+        .servers = &servers, .method = "POST", .path = "/row", .body_max = 1000};
+    for (uint32_t i = 0; i < DUN_COUNT(t); i++) {
+        struct http_run h = {};
+        struct dun_buf b = {};
+        uv_os_fd_t socket;
+        (void)client_http_start(&f->loop, &o, on_http, &h);
+        UNTIL(f, server->http_requests > i && server->conn_count == 1);
+        dun_buf_str(&b, t[i].text);
+        for (int n = 0; n < 2000; n++)
+            dun_buf_str(&b, t[i].filler);
+        assert_int_equal(uv_fileno((uv_handle_t *)&server->conns[0]->tcp, &socket), 0);
+        assert_int_equal(send(socket, b.data, b.len, 0), b.len);
+        assert_int_equal(shutdown(socket, SHUT_WR), 0);
+        dun_buf_deinit(&b);
+        UNTIL(f, h.done && server->conn_count == 0);
+        if (t[i].why == NULL ? h.status != 200 || h.body_len != 5 : !strstr(h.why, t[i].why))
+            fail_msg("row %u: status %d, \"%s\"", i, h.status, h.why);
+        assert_int_equal(server->http_requests, i + 1);
     }
 }
 
@@ -519,6 +570,7 @@ int main(void)
         T(a_server_that_names_a_time_is_not_asked_before),
         T(no_server_at_all_is_said_within_the_time),
         T(a_response_has_time_while_it_moves),
+        T(responses_are_whole_and_bounded_or_refused),
     };
     return cmocka_run_group_tests(tests, NULL, await_lookup_threads);
 }
