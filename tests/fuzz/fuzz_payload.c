@@ -118,7 +118,9 @@ static void drop_head(struct fw *f, uint32_t i)
 static void ask_api(struct fw *f, const char *path, struct dun_slice body)
 {
     struct dun_buf b = {0};
-    http_write_request(&b, "POST", dun_slice_str(path), dun_slice_str("h"), NULL, body);
+    dun_buf_printf(&b, "POST %s HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n", path,
+                   body.len);
+    dun_buf_slice(&b, body);
     fw_feed(f, 2, dun_buf_view(&b));
     fx_commit(&f->fx);
     fw_turn(f);

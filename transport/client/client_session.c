@@ -293,7 +293,7 @@ static size_t recv_upgrade(struct client_session *s)
 {
     struct http_response res;
     size_t used = 0;
-    dun_err e = http_read_response(&s->http, s->in.data, s->in.len, false, &res, &used);
+    dun_err e = http_read_response(&s->http, s->in.data, s->in.len, &res, &used);
     if (e == DUN_E_MORE) return 0;
     if (e != DUN_OK) {
         client_session_end(s, false, 0, "it does not speak HTTP; is this the client port?");

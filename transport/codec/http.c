@@ -391,7 +391,6 @@ dun_err http_read(struct http_reader *r, uint8_t *buf, size_t len, struct http_r
         r->body_len = (uint32_t)out->content_length;
         r->expect_continue = out->has_body && out->minor > 0 &&
                              http_has_token(&out->headers, "expect", "100-continue");
-        r->chunks.kind = HTTP_BODY_CHUNKED;
         r->has_head = true;
         parsed = true;
     }
@@ -416,18 +415,7 @@ dun_err http_read(struct http_reader *r, uint8_t *buf, size_t len, struct http_r
 
 /* ---- responses ---- */
 
-static enum http_body_kind body_kind(const struct http_response *res, bool head_request)
-{
-    int s = res->status;
-    struct dun_slice v;
-    if (head_request || s < 200 || s == 204 || s == 304) return HTTP_BODY_NONE;
-    if (http_has_token(&res->headers, "transfer-encoding", "chunked")) return HTTP_BODY_CHUNKED;
-    if (http_find(&res->headers, "transfer-encoding", &v)) return HTTP_BODY_UNTIL_CLOSE;
-    if (http_find(&res->headers, "content-length", &v)) return HTTP_BODY_LENGTH;
-    return HTTP_BODY_UNTIL_CLOSE;
-}
-
-dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len, bool head_request,
+dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len,
                            struct http_response *out, size_t *used)
 {
     http_parser p;
@@ -437,16 +425,8 @@ dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len
     if (e != DUN_OK) return e;
     e = run_parser(r, buf, true, &h, &p);
     if (e != DUN_OK) return e;
-    if (!content_length(&out->headers, &out->content_length)) return bad(r);
-    /* llhttp overlooks an empty Transfer-Encoding. */
-    if (http_count(&out->headers, "transfer-encoding") > 0 &&
-        http_count(&out->headers, "content-length") > 0)
-        return bad(r);
     out->status = (int)p.status_code;
     if (out->status < 100 || out->status > 599) return bad(r);
-    out->body_kind = body_kind(out, head_request);
-    out->keep_alive =
-        keeps_alive(&out->headers, p.http_minor) && out->body_kind != HTTP_BODY_UNTIL_CLOSE;
     *used = r->head_len;
     *r = (struct http_reader){0};
     return DUN_OK;

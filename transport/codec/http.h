@@ -38,13 +38,10 @@ struct http_request {
     uint8_t minor;  /* HTTP/1.minor: 0 or 1 */
 };
 
-enum http_body_kind { HTTP_BODY_NONE, HTTP_BODY_LENGTH, HTTP_BODY_CHUNKED, HTTP_BODY_UNTIL_CLOSE };
-
-/* The state of a body between calls. */
+/* The state of a chunked body between calls. */
 struct http_body {
-    uint64_t left; /* remaining bytes of the body or chunk */
+    uint64_t left; /* remaining bytes of the chunk */
     uint32_t line; /* bytes of chunk size line or trailer so far */
-    uint8_t kind;  /* enum http_body_kind */
     uint8_t state; /* of the chunk decoder, private */
     bool done;     /* the whole body has been returned */
 };
@@ -131,10 +128,6 @@ void http_write_response(struct dun_buf *b, int status, const char *content_type
  * says Connection: close. */
 void http_write_stream_head(struct dun_buf *b, int status, const char *content_type,
                             const char *extra_headers);
-/* Append a request (client side): Host, Content-Length when there is a body or
- * the method is POST or PUT, extra header lines. */
-void http_write_request(struct dun_buf *b, const char *method, struct dun_slice target,
-                        struct dun_slice host, const char *extra_headers, struct dun_slice body);
 /* Do @lines, header lines for the functions above, have one of this @name (any case)? */
 bool http_lines_have(struct dun_slice lines, struct dun_slice name);
 /* Append the Date line for @wall_s, seconds since 1970. */
@@ -142,30 +135,25 @@ void http_write_date(struct dun_buf *b, uint64_t wall_s);
 /* Reason phrase; "Unknown" for a status that Dunlin does not send. */
 const char *http_reason(int status);
 
-/* ---- responses, for the client library ---- */
+/* ---- the response to a client's WebSocket upgrade ---- */
 
 struct http_response {
     int status;
     struct http_headers headers;
-    enum http_body_kind body_kind;
-    uint64_t content_length; /* HTTP_BODY_LENGTH only */
-    bool keep_alive;
 };
 
-/* Read a response's head from the front of @buf; as http_read. The body
- * follows at *used: feed it to http_body_next. @head_request: it answers a
- * HEAD, so there is no body. 1xx heads are returned too (body NONE): skip 100,
- * 101 ends HTTP on the connection. Errors: DUN_E_MORE, DUN_E_TOO_BIG,
- * DUN_E_MALFORMED. */
+/* Read a response's head from the front of @buf; as http_read. What follows it begins at *used.
+ * Errors: DUN_E_MORE, DUN_E_TOO_BIG, DUN_E_MALFORMED. */
 DUN_MUST_USE dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len,
-                                        bool head_request, struct http_response *out, size_t *used);
+                                        struct http_response *out, size_t *used);
 
-void http_body_init(struct http_body *b, const struct http_response *res);
-/* Take some of the body off the front of @buf.
+/* ---- for http.c ---- */
+
+/* Take some of a chunked body off the front of @buf.
  * DUN_OK: *piece borrows from @buf (may be empty), *used bytes are eaten; call
  * again with the rest unless b->done. DUN_E_MORE: nothing left to eat in @buf
- * (*used tells how many framing bytes were). UNTIL_CLOSE is never done: the
- * end of the connection ends it. Errors: DUN_E_MALFORMED bad chunk framing. */
+ * (*used tells how many framing bytes were).
+ * Errors: DUN_E_MALFORMED bad chunk framing. */
 DUN_MUST_USE dun_err http_body_next(struct http_body *b, const uint8_t *buf, size_t len,
                                     struct dun_slice *piece, size_t *used);
 

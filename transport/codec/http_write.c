@@ -1,4 +1,4 @@
-/* transport/codec/http_write.c: writing heads, and reading response bodies.
+/* transport/codec/http_write.c: writing heads, and decoding chunked bodies.
  * Apart from http.c as none of it needs the parser's state. */
 #include "base/assert.h"
 #include "transport/codec/http.h"
@@ -77,26 +77,6 @@ void http_write_stream_head(struct dun_buf *b, int status, const char *content_t
     dun_buf_str(b, "\r\n");
 }
 
-void http_write_request(struct dun_buf *b, const char *method, struct dun_slice target,
-                        struct dun_slice host, const char *extra_headers, struct dun_slice body)
-{
-    dun_buf_reserve(b, target.len + host.len + body.len + 256);
-    dun_buf_str(b, method);
-    dun_buf_byte(b, ' ');
-    dun_buf_slice(b, target);
-    dun_buf_str(b, " HTTP/1.1\r\nHost: ");
-    dun_buf_slice(b, host);
-    dun_buf_str(b, "\r\n");
-    if (body.len > 0 || strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0) {
-        dun_buf_str(b, "Content-Length: ");
-        dun_buf_u64(b, body.len);
-        dun_buf_str(b, "\r\n");
-    }
-    if (extra_headers != NULL) dun_buf_str(b, extra_headers);
-    dun_buf_str(b, "\r\n");
-    dun_buf_slice(b, body);
-}
-
 bool http_lines_have(struct dun_slice lines, struct dun_slice name)
 {
     while (lines.len > 0) {
@@ -139,7 +119,7 @@ void http_write_date(struct dun_buf *b, uint64_t wall_s)
     dun_buf_add(b, line, sizeof line - 1);
 }
 
-/* ---- response bodies ---- */
+/* ---- chunked bodies ---- */
 
 /* SIZE -> (PAD) -> (EXT) -> SIZE_LF -> DATA -> DATA_CR -> DATA_LF -> SIZE ...
  * last: SIZE_LF -> TRAILER_START -> (TRAILER -> TRAILER_LF -> TRAILER_START) -> END_LF */
@@ -158,14 +138,6 @@ enum chunk_state {
 };
 
 enum { CHUNK_LINE_MAX = 1024 }; /* a size with its extensions, which nobody uses */
-
-void http_body_init(struct http_body *b, const struct http_response *res)
-{
-    *b = (struct http_body){.kind = (uint8_t)res->body_kind, .state = CHUNK_SIZE};
-    if (res->body_kind == HTTP_BODY_LENGTH) b->left = res->content_length;
-    b->done =
-        res->body_kind == HTTP_BODY_NONE || (res->body_kind == HTTP_BODY_LENGTH && b->left == 0);
-}
 
 static bool after_size(struct http_body *b, uint8_t c)
 {
@@ -235,18 +207,6 @@ dun_err http_body_next(struct http_body *b, const uint8_t *buf, size_t len, stru
     DUN_ASSERT(!b->done);
     *used = 0;
     *piece = (struct dun_slice){0};
-    if (len == 0) return DUN_E_MORE;
-    if (b->kind == HTTP_BODY_UNTIL_CLOSE) {
-        *piece = dun_slice(buf, len);
-        *used = len;
-        return DUN_OK;
-    }
-    if (b->kind == HTTP_BODY_LENGTH) {
-        take(b, buf, len, piece);
-        *used = piece->len;
-        b->done = b->left == 0;
-        return DUN_OK;
-    }
     for (size_t i = 0; i < len; i++) {
         if (b->state == CHUNK_DATA) {
             take(b, buf + i, len - i, piece);

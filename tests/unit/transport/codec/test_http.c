@@ -350,75 +350,39 @@ static void queries_and_segments_decode(void **state)
     dun_buf_deinit(&scratch);
 }
 
-/* Read a whole response in pieces of @step; the body goes to @body. */
-static dun_err read_response(struct dun_slice in, size_t step, bool head, struct dun_buf *body,
-                             struct http_response *res, bool *done)
+/* Reads a response's head in pieces of @step. */
+static dun_err read_response(struct dun_slice in, size_t step, struct http_response *res,
+                             size_t *used)
 {
-    struct http_reader r = {0};
-    struct http_body b;
-    size_t used = 0, at = 0, n = 0;
+    struct http_reader r = {};
     dun_err e = DUN_E_MORE;
-    while (e == DUN_E_MORE && n < in.len) {
+    for (size_t n = 0; e == DUN_E_MORE && n < in.len;) {
         n = n + step < in.len ? n + step : in.len;
-        e = http_read_response(&r, in.data, n, head, res, &used);
+        e = http_read_response(&r, in.data, n, res, used);
     }
-    if (e != DUN_OK) return e;
-    http_body_init(&b, res);
-    for (at = used; !b.done && at < in.len; at += used) {
-        struct dun_slice piece;
-        size_t left = in.len - at < step ? in.len - at : step;
-        uint8_t *p = exact(dun_slice(in.data + at, left));
-        e = http_body_next(&b, p, left, &piece, &used);
-        if (e == DUN_OK) dun_buf_slice(body, piece);
-        free(p);
-        if (e != DUN_OK && e != DUN_E_MORE) return e;
-    }
-    *done = b.done;
-    return DUN_OK;
+    return e;
 }
 
-static void response_bodies_are_the_same_however_they_are_cut(void **state)
+static void response_heads_are_the_same_however_they_are_cut(void **state)
 {
     (void)state;
     static const struct {
-        const char *text, *want;
-        bool head, done;
+        const char *text, *rest;
         dun_err e;
     } t[] = {
-        {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", "hello", false, true, DUN_OK},
-        {"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", "", false, true, DUN_OK},
-        {"HTTP/1.1 204 No Content\r\n\r\n", "", false, true, DUN_OK},
-        {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "", true, true, DUN_OK},
-        {"HTTP/1.1 200 OK\r\n\r\nuntil the end", "until the end", false, false, DUN_OK},
-        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: "
-         "chunked\r\n\r\n5\r\nhello\r\nA;x=y\r\n0123456789\r\n"
-         "0\r\nTrailer: x\r\n\r\n",
-         "hello0123456789", false, true, DUN_OK},
-        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhel", "hel", false, false,
-         DUN_OK},
-        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", "", false, false,
-         DUN_E_MALFORMED},
-        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\r\n", "", false, false,
-         DUN_E_MALFORMED},
-        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhelloX", "", false, false,
-         DUN_E_MALFORMED},
-        {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nfffffffffffffffff\r\n", "", false,
-         false, DUN_E_MALFORMED},
-        {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n", "", false, false,
-         DUN_E_MALFORMED},
-        {"HTTP/3.0 200 OK\r\n\r\n", "", false, false, DUN_E_MALFORMED},
-        {"SSH-2.0-x\r\n", "", false, false, DUN_E_MALFORMED},
+        {"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n\r\nframe", "frame", DUN_OK},
+        {"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 5\r\n\r\nhello", "hello", DUN_OK},
+        {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n", "", DUN_E_MORE},
+        {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n", "", DUN_E_MALFORMED},
+        {"HTTP/3.0 200 OK\r\n\r\n", "", DUN_E_MALFORMED},
+        {"SSH-2.0-x\r\n", "", DUN_E_MALFORMED},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         for (size_t step = 1; step < 60; step++) {
-            struct dun_buf body = {0};
             struct http_response res;
-            bool done = false;
-            dun_err e = read_response(S(t[i].text), step, t[i].head, &body, &res, &done);
-            ROW(i, e == t[i].e);
-            if (e == DUN_OK) ASSERT_SLICE(dun_buf_view(&body), t[i].want);
-            ROW(i, e != DUN_OK || done == t[i].done);
-            dun_buf_deinit(&body);
+            size_t used = 0;
+            ROW(i, read_response(S(t[i].text), step, &res, &used) == t[i].e);
+            ROW(i, t[i].e != DUN_OK || strcmp(t[i].text + used, t[i].rest) == 0);
         }
     }
 }
@@ -426,33 +390,24 @@ static void response_bodies_are_the_same_however_they_are_cut(void **state)
 static void written_messages_read_back(void **state)
 {
     (void)state;
-    struct dun_buf b = {0}, body = {0};
+    struct dun_buf b = {0};
     struct http_response res;
-    struct http_request q;
-    bool done;
-    int status;
-    uint8_t *keep;
+    size_t used;
     http_write_response(&b, 200, "application/json", S("{}"), "X-A: b\r\n", true, false);
     ASSERT_SLICE(dun_buf_view(&b),
                  "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
                  "Content-Length: 2\r\nConnection: keep-alive\r\nX-A: b\r\n\r\n{}");
-    assert_int_equal(read_response(dun_buf_view(&b), 7, false, &body, &res, &done), DUN_OK);
-    assert_true(done && res.keep_alive && res.status == 200);
+    assert_int_equal(read_response(dun_buf_view(&b), 7, &res, &used), DUN_OK);
+    assert_int_equal(res.status, 200);
     b.len = 0;
     http_write_response(&b, 204, NULL, S(""), NULL, false, false);
     ASSERT_SLICE(dun_buf_view(&b), "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n");
     b.len = 0;
     http_write_response(&b, 404, "text/plain", S("gone"), NULL, true, true);
-    assert_int_equal(read_response(dun_buf_view(&b), 7, true, &body, &res, &done), DUN_OK);
+    assert_int_equal(read_response(dun_buf_view(&b), 7, &res, &used), DUN_OK);
     assert_int_equal(res.status, 404);
-    b.len = 0;
-    http_write_request(&b, "POST", S("/api/info"), S("h:1"), "X-API-Key: k\r\n", S("{}"));
-    assert_int_equal(read_at_once(dun_buf_view(&b), &q, &status, &keep), DUN_OK);
-    ASSERT_SLICE(q.path, "/api/info");
-    ASSERT_SLICE(q.body, "{}");
-    free(keep);
+    assert_int_equal(used, b.len);
     dun_buf_deinit(&b);
-    dun_buf_deinit(&body);
 }
 
 static void dates_are_those_of_the_c_library(void **state)
@@ -484,7 +439,7 @@ int main(void)
         cmocka_unit_test(what_surrounds_chunks_is_bounded),
         cmocka_unit_test(a_client_that_waits_for_100_is_noticed_once),
         cmocka_unit_test(queries_and_segments_decode),
-        cmocka_unit_test(response_bodies_are_the_same_however_they_are_cut),
+        cmocka_unit_test(response_heads_are_the_same_however_they_are_cut),
         cmocka_unit_test(written_messages_read_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -30,7 +30,7 @@ static int status_of(const char *text)
     struct http_response res;
     size_t used;
     uint8_t *copy = exact(S(text));
-    dun_err e = http_read_response(&r, copy, strlen(text), false, &res, &used);
+    dun_err e = http_read_response(&r, copy, strlen(text), &res, &used);
     free(copy);
     if (e == DUN_E_MALFORMED) return 0;
     assert_int_equal(e, DUN_OK);
@@ -67,15 +67,10 @@ static void responses_have_one_result(void **state)
         const char *text;
         int status;
     } t[] = {
-        {"Http/1.1 200 OK\r\n\r\n", 200},
-        {"HTTP/1.1   200 OK\r\n\r\n", 200},
-        {"HTTP/1.0 00404\r\n\r\n", 404},
-        {"HTTP/1.1 101\r\n\r\n", 101},
-        {"HTTP/1.1 0 200\r\n\r\n", 0},
-        {"HTTP/1.1 000\r\n\r\n", 0},
-        {"HTTP/1.1 \r\n\r\n", 0},
-        {"HTTP/1.1\r\n\r\n", 0},
-        {"HTTP/1.1 200\r\nTransfer-Encoding:\r\nContent-Length: 5\r\n\r\n", 0},
+        {"Http/1.1 200 OK\r\n\r\n", 200}, {"HTTP/1.1   200 OK\r\n\r\n", 200},
+        {"HTTP/1.0 00404\r\n\r\n", 404},  {"HTTP/1.1 101\r\n\r\n", 101},
+        {"HTTP/1.1 0 200\r\n\r\n", 0},    {"HTTP/1.1 000\r\n\r\n", 0},
+        {"HTTP/1.1 \r\n\r\n", 0},         {"HTTP/1.1\r\n\r\n", 0},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++)
         ROW(i, status_of(t[i].text) == t[i].status);

@@ -147,7 +147,7 @@ static void both_ends_agree(void **state)
     assert_true(ws_offers(&q, "centrifuge-json"));
     struct dun_buf answer = {0};
     ws_write_accept(&answer, key, "centrifuge-json", NULL);
-    assert_int_equal(http_read_response(&r, answer.data, answer.len, false, &res, &used), DUN_OK);
+    assert_int_equal(http_read_response(&r, answer.data, answer.len, &res, &used), DUN_OK);
     assert_int_equal(used, answer.len);
     assert_int_equal(ws_check_response(&res, mine), DUN_OK);
     ws_make_key((const uint8_t *)"another 16 bytes", mine);
