@@ -15,7 +15,6 @@ from time import monotonic
 
 import cent
 import dunlin_client
-import requests
 
 
 def channel_names(users: int) -> Iterator[str]:
@@ -23,13 +22,18 @@ def channel_names(users: int) -> Iterator[str]:
     return itertools.cycle([f"user.{user * 7919 % users}" for user in range(users)])
 
 
+def auto_batch(args: argparse.Namespace) -> cent.AutoBatch:
+    """The manual of cent advises half as many requests as there are callers."""
+    return cent.AutoBatch(max_in_flight=max(1, args.callers // 2))
+
+
 def async_publisher(args: argparse.Namespace) -> Callable[[str], Awaitable[object]]:
     data = args.data
     if args.library == "dunlin":
         api = dunlin_client.AsyncApi(args.servers, api_key=args.key)
         return lambda channel: api.publish(channel, data)
-    client = cent.AsyncClient(f"{args.servers[0]}/api", args.key)
-    return lambda channel: client.publish(cent.PublishRequest(channel=channel, data=data))
+    client = cent.AsyncClient(f"{args.servers[0]}/api", api_key=args.key, auto_batch=auto_batch(args))
+    return lambda channel: client.publish(channel=channel, data=data)
 
 
 def blocking_publisher(args: argparse.Namespace) -> Callable[[str], object]:
@@ -37,12 +41,8 @@ def blocking_publisher(args: argparse.Namespace) -> Callable[[str], object]:
     if args.library == "dunlin":
         api = dunlin_client.Api(args.servers, api_key=args.key)
         return lambda channel: api.publish(channel, data)
-    # By default, requests keeps only ten connections, and searches the environment for a proxy in every call.
-    session = requests.Session()
-    session.mount("http://", requests.adapters.HTTPAdapter(pool_maxsize=args.callers))
-    session.trust_env = False
-    client = cent.Client(f"{args.servers[0]}/api", args.key, session=session)
-    return lambda channel: client.publish(cent.PublishRequest(channel=channel, data=data))
+    client = cent.Client(f"{args.servers[0]}/api", api_key=args.key, auto_batch=auto_batch(args))
+    return lambda channel: client.publish(channel=channel, data=data)
 
 
 async def run_tasks(args: argparse.Namespace) -> None:
