@@ -119,8 +119,8 @@ unset(CMAKE_REQUIRED_LIBRARIES)
 if(DUN_XXH_DISPATCH)
   set_source_files_properties(store/journal/journal_format.c PROPERTIES COMPILE_DEFINITIONS DUN_XXH_DISPATCH)
 endif()
-dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/peers cluster/publish
-            cluster/retention cluster/swim cluster/voters cluster/vsr LINK dun_store)
+dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/migrate cluster/peers
+            cluster/publish cluster/retention cluster/swim cluster/voters cluster/vsr LINK dun_store)
 dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgConfig::OPENSSL
             PkgConfig::ZLIB ${HTTP_PARSER})
 dun_library(dun_centrifuge DIRS transport/codec/centrifuge LINK dun_codec)

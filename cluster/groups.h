@@ -59,7 +59,7 @@ static inline bool groups_have_history(const struct groups *groups)
 
 /* The format level of this peer's own history. A peer that only remembers a cluster id has none. */
 uint32_t groups_own_level(const struct groups *groups);
-/* The cluster's format level, for format_is_allowed(). An edge knows it only from the gossip. */
+/* The cluster's format level. An edge knows it only from the gossip. */
 uint32_t groups_level(const struct groups *groups);
 
 static inline bool groups_self_votes(const struct groups *groups)
@@ -94,15 +94,11 @@ void groups_check_eras(struct groups *groups);
 /* Logs one line for all groups that have formed since the last call. */
 void groups_log_forming(struct groups *groups);
 
-/* ---- groups_disk.c; only the first five functions may be called without a data directory ---- */
+/* ---- groups_disk.c; only the first three functions may be called without a data directory ---- */
 
 /* Loads the groups from the data directory, if there is one.
  * Errors: DUN_E_CONFIG; @why names the group that cannot be read. */
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size) DUN_MUST_USE;
-bool groups_cluster_id_is_stored(const struct groups *groups);
-/* Returns peer_state.level. `dunlin cluster upgrade` waits for it, so a raised level counts only
- * once it is on disk. */
-uint32_t groups_level_to_announce(const struct groups *groups);
 /* How long publishes wait for our disk: the time of the last batch, or the age of the present one. */
 uint64_t groups_disk_wait_ms(const struct groups *groups);
 /* For how long the disk has hung, if that keeps this peer from taking publishes. Otherwise 0. */

@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 
-#include "store/backlog/report.h"
 #include <stdio.h>
 
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
@@ -24,53 +23,6 @@ dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
     /* If the files hold no group, ignore their cluster id. This peer may then join any cluster. */
     if (groups_with_state(groups) == 0) groups->shared.cluster = (struct dun_id){0, 0};
     return DUN_OK;
-}
-
-bool groups_cluster_id_is_stored(const struct groups *groups)
-{
-    return !dun_id_is_none(groups->shared.cluster) &&
-           (groups->shared.journal == NULL || journal_cluster_is_synced(groups->shared.journal));
-}
-
-static uint32_t disk_format_of(uint32_t level)
-{
-    if (format_is_allowed(FORMAT_DISK_4, level)) return 4;
-    return format_is_allowed(FORMAT_DISK_3, level) ? 3 : JOURNAL_FORMAT_WITH_ID;
-}
-
-/* Other groups may have a level's records before our copy of group 0 has the level, and an earlier
- * release would take them for damage. So the level in the gossip counts too. */
-static uint32_t allowed_format(const struct groups *groups)
-{
-    return disk_format_of(groups_have_history(groups) ? groups_level(groups) : FORMAT_LEVEL_NONE);
-}
-
-/* Edges act on this level, so it must not fall while the next one is on its way to the disk. */
-uint32_t groups_level_to_announce(const struct groups *groups)
-{
-    const struct journal *journal = groups->shared.journal;
-    if (!groups->local->state.has_history) return FORMAT_LEVEL_NONE;
-    uint32_t level = groups_own_level(groups);
-    while (journal != NULL && level > format_level_at_founding(groups->shared.cluster) &&
-           journal_synced_format(journal) < disk_format_of(level))
-        level--;
-    return level;
-}
-
-static void describe_cluster_to_journal(struct groups *groups)
-{
-    journal_set_cluster(groups->shared.journal, groups->shared.cluster);
-    bool is_awaited = groups->recorded_level != FORMAT_LEVEL_NONE;
-    uint32_t before = journal_next_format(groups->shared.journal);
-    journal_allow_format(groups->shared.journal, allowed_format(groups), is_awaited);
-    if (!format_is_allowed(FORMAT_BACKLOGS, groups_level(groups))) return;
-    store_allow_owed_records(groups->shared.store,
-                             true); /* a snapshot may precede the first tick */
-    if (journal_next_format(groups->shared.journal) == before) return;
-    /* The snapshots of the earlier level lack the owed messages that have left the history. */
-    struct store_backlogs owed;
-    store_backlogs(groups->shared.store, &owed);
-    if (owed.messages != 0) journal_compact_soon(groups->shared.journal);
 }
 
 static uint64_t batch_age_ms(const struct groups *groups)
@@ -108,7 +60,7 @@ void groups_disk_begin(struct groups *groups)
 void groups_disk_update(struct groups *groups)
 {
     DUN_ASSERT(groups->shared.journal != NULL);
-    describe_cluster_to_journal(groups);
+    journal_set_cluster(groups->shared.journal, groups->shared.cluster);
     for (uint32_t g = 0; g < groups->count; g++)
         vsr_disk_note(groups->at[g]);
 }
@@ -134,11 +86,10 @@ void groups_disk_flush(struct groups *groups, const struct journal_batch *batche
 {
     DUN_ASSERT(groups->shared.journal != NULL);
     struct vsr_shared *shared = &groups->shared;
-    shared->sends_clock_floor = format_is_allowed(FORMAT_CLOCK_FLOOR, groups_own_level(groups));
     /* The first client must not see what expired while the peer was down. */
     for (uint32_t g = 0; !groups->local->was_ready && g < groups->count; g++)
         store_trim(shared->store, g, vsr_clock(groups->at[g]));
-    describe_cluster_to_journal(groups);
+    journal_set_cluster(shared->journal, shared->cluster);
     bool due = journal_due(shared->journal, shared->now_ms, shared->wall_ms);
     if (gather_waits(&shared->gather, shared->now_ms, due)) return;
     for (; due; due = journal_due(shared->journal, shared->now_ms, shared->wall_ms)) {

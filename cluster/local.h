@@ -22,7 +22,6 @@ struct peer_state {
     bool replicates;     /* the peer holds the groups, or is trying to get them */
     bool has_history;    /* the peer has the state of at least one group */
     bool candidate;      /* the peer may be chosen as a voter */
-    bool has_id;         /* the peer has a cluster id, which its files (if any) also hold */
     bool edge;           /* the peer's clients read its cache */
     bool serves_edges;   /* the peer is a voter whose logs may be read */
     bool feeds_behind;   /* the peer serves edges, but lags in reading its Kafka feeds */
@@ -31,10 +30,12 @@ struct peer_state {
     bool stop_reserved;  /* the peer was told that it may stop, and probably will */
     bool copying;        /* the peer is to be a voter, and has lately received some of the state */
     bool holds_less;     /* the peer retains less history than most voters */
+    bool
+        serves_old_levels; /* its release does not raise a level below FORMAT_LEVEL_OLDEST by itself */
     uint64_t memory_kib; /* its store.max_memory; 0 if not known */
     enum storage_mode storage;
     uint32_t level_max;     /* the highest format level that the peer knows */
-    uint32_t level;         /* the level of the peer's history and files; 0 if it has no history */
+    uint32_t level;         /* the level of the peer's history; 0 if it has no history */
     uint32_t voters_wanted; /* the number in `voters`; 0 if the peer changes no voters by itself */
 };
 

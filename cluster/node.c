@@ -239,10 +239,6 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e;
     bool admitted = identity_admits(&n->identity, ev, &bytes, &e);
     if (n->identity.updates.any) identity_update_gossip(&n->identity);
-    /* Report an unsupported version only if the sender has sent no valid packet recently. The
-     * sender was then downgraded, or is a peer of another installation with a replica's name. */
-    if (e == DUN_E_VERSION && !shared->fresh[replicas_find(&shared->replicas, from)])
-        contact_note_other_version(&n->peers, from);
     if (!admitted) return e;
     n->service.heard_ms = ev->now_ms;
     swim_note_packet(n->peers.swim, ev->now_ms, from, ev->packet.from_boot);

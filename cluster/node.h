@@ -349,7 +349,7 @@ struct dun_slice node_meta_client_addr(struct dun_slice meta);
 uint64_t node_meta_namespaces(struct dun_slice meta);
 /* Its node_config.zone; "" when it has none. Borrowed. */
 struct dun_slice node_meta_zone(struct dun_slice meta);
-/* Its release, such as "0.4.0", or "unknown". Borrowed. */
+/* Its release, such as "0.6.0", or "unknown". Borrowed. */
 struct dun_slice node_meta_version(struct dun_slice meta);
 /* The newest format level that it knows; FORMAT_LEVEL_NONE if it does not say. */
 uint32_t node_meta_level_max(struct dun_slice meta);

@@ -313,11 +313,10 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
     return DUN_E_MORE;
 }
 
-/* The packet shows this, since the gossip may not know the edge yet. Release 0.3.0 names no level. */
+/* The packet shows this, since the gossip may not know the edge yet. */
 static bool knows_our_level(const struct node *n, const char *edge, const struct edge_header *h)
 {
     uint64_t level_max = h->features >> EDGE_LEVEL_SHIFT;
-    if (level_max == FORMAT_LEVEL_NONE) level_max = FORMAT_LEVEL_0_3;
     return level_max >= groups_level(&n->groups) || strcmp(edge, n->local.name) == 0 ||
            !RULE(LEVEL_IS_REQUIRED);
 }

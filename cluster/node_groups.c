@@ -246,14 +246,13 @@ static uint64_t peer_silence_ms(const void *node, const char *name, uint64_t boo
 /* Returns the operation that the sessions of @group need next, or NULL. */
 static struct dun_blob *clean_sessions(struct node *n, uint32_t group, uint64_t clock_ms)
 {
-    bool has_leaves = format_is_allowed(FORMAT_WINDOWS, groups_level(&n->groups));
     const struct sessions_judge judge = {.is_alive = peer_is_alive,
                                          .ctx = n,
                                          .now_ms = groups_stamp(&n->groups),
                                          .clock_ms = clock_ms,
                                          .has_all_voters = n->peers.hears_all,
                                          .log = n->local.config.log,
-                                         .silence_ms = has_leaves ? peer_silence_ms : NULL};
+                                         .silence_ms = peer_silence_ms};
     struct dun_buf *op = local_scratch(&n->local);
     /* A primary that is cut off takes all others for dead. */
     if (!n->peers.hears_majority || !store_sessions_clean(n->local.config.store, group, &judge, op))
@@ -358,12 +357,6 @@ void node_groups_tick(struct node *n)
     struct vsr_shared *shared = &n->groups.shared;
     voters_update(&n->voters);
     contact_refresh(&n->peers);
-    store_allow_new_formats(shared->store,
-                            format_is_allowed(FORMAT_STORE_RECORDS, groups_level(&n->groups)));
-    store_allow_owed_records(shared->store,
-                             format_is_allowed(FORMAT_BACKLOGS, groups_level(&n->groups)));
-    store_allow_state_users(shared->store,
-                            format_is_allowed(FORMAT_STATE_USERS, groups_level(&n->groups)));
     disks_compare(&n->peers);
     members_tick(&n->peers);
     founding_tick(&n->voters);

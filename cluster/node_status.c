@@ -64,8 +64,7 @@ static void describe_voters(const struct node *n, struct change_status *s)
         n->groups.voters.count != 0 ? &n->groups.voters : &n->local.file_voters;
     s->names = roster_names(names);
     s->level = groups_level(&n->groups);
-    s->upgraded =
-        n->groups.has_all && n->local.state.has_id && n->local.state.level == FORMAT_LEVEL_NEWEST;
+    s->upgraded = n->groups.has_all && n->local.state.level == n->local.state.level_max;
     s->changing = pending_change(&n->voters) != NULL;
     progress_describe(&n->voters, &s->progress);
     s->file_differs =
@@ -279,11 +278,8 @@ static const char *why_unready(const struct node *n, const struct node_status *s
                  s->groups, s->groups_normal == s->groups ? "; it does not vote in all yet" : "");
         return "recovering";
     }
-    if (dun_id_is_none(n->groups.shared.cluster)) {
-        snprintf(why, size, "recovering: the history has no cluster id yet%s",
-                 n->identity.saw_old_cluster
-                     ? "; start all voters with this release, or restart this peer if one is lost"
-                     : "");
+    if (groups_own_level(&n->groups) < FORMAT_LEVEL_OLDEST) {
+        snprintf(why, size, "recovering: the history of an earlier release is being upgraded");
         return "recovering";
     }
     if (lags) {
@@ -346,7 +342,7 @@ static void describe_cluster(const struct node *n, const struct edge_state *stat
     s->change =
         (struct change_status){.names = state->names,
                                .level = groups_level(&n->groups),
-                               .upgraded = groups_level(&n->groups) == FORMAT_LEVEL_NEWEST,
+                               .upgraded = groups_level(&n->groups) == n->local.state.level_max,
                                .changing = state->changing,
                                .groups_done = state->groups_done,
                                .file_differs = n->local.file_voters.count != 0 &&

@@ -84,10 +84,9 @@
     X(LEVEL_WAITS_FOR_ALL, level_beside_old, "the format level is one that a live peer lacks")     \
     /* A peer that does not know the format level would store or pass on what it misreads. */      \
     X(LEVEL_IS_REQUIRED, old_peer_joins, "a peer takes part without knowing the format level")     \
-    /* An id would spread to the peers of a cluster that is not upgraded, and end their way        \
-     * back. */                                                                                    \
-    X(KEEPS_OUT_OF_OLD_CLUSTER, id_beside_old,                                                     \
-      "files get an id beside a cluster that is not upgraded")                                     \
+    /* A peer that joined a running cluster of a lower level would raise it under older peers. */  \
+    X(KEEPS_OUT_OF_OLD_CLUSTER, joins_old_cluster,                                                 \
+      "a peer joins a cluster that is not upgraded")                                            \
     /* C5. Among the same ids only one founding can start, so a vote for another one promises      \
      * nothing. */                                                                                 \
     X(FOUNDING_VOTE_IS_VOID, founding_vote_binds,                                                  \

@@ -52,7 +52,7 @@ static struct dun_id read_id(struct mp_reader *r)
 void wire_write_header(struct dun_buf *b, const struct wire_header *h)
 {
     DUN_ASSERT(h->heard_count <= DUN_REPLICAS_MAX);
-    mp_write_uint(b, h->newest ? WIRE_VERSION : WIRE_VERSION_OLDEST);
+    mp_write_uint(b, WIRE_VERSION);
     mp_write_uint(b, h->group_count);
     mp_write_uint(b, h->flags);
     write_id(b, h->id);
@@ -71,8 +71,9 @@ void wire_write_header(struct dun_buf *b, const struct wire_header *h)
 dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
 {
     uint64_t version = mp_read_uint(r);
-    if (mp_ok(r) && version != WIRE_VERSION && version != WIRE_VERSION_OLDEST) return DUN_E_VERSION;
-    *out = (struct wire_header){.newest = version == WIRE_VERSION, .group_count = mp_read_uint(r)};
+    if (mp_ok(r) && version != WIRE_VERSION && version != WIRE_VERSION_STARTING)
+        return DUN_E_VERSION;
+    *out = (struct wire_header){.group_count = mp_read_uint(r)};
     out->flags = mp_read_uint(r);
     out->id = read_id(r);
     out->wall_ms = mp_read_uint(r);
@@ -144,7 +145,7 @@ enum {
     BIT_DIFFERS = 1 << 3,
     BIT_FOUND_LOSS = 1 << 4,
     BIT_LOSS_TOLD = 1 << 5,
-    BIT_RESTORED = 1 << 6, /* release 0.3.0 ignores it */
+    BIT_RESTORED = 1 << 6,
     COMMIT_MARK_SHIFT = 8,
     HEAD_MARK_SHIFT = 32
 };

@@ -19,9 +19,8 @@
 enum { WIRE_ENTRIES_MAX = DUN_INFLIGHT_MAX };
 enum { WIRE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512 /* for the envelope of the bus */ };
 
-/* The versions differ only in their number. With it, a replica that knows the cluster's format
- * level is unreadable to one that does not, even before the gossip has shown that peer's release. */
-enum { WIRE_VERSION_OLDEST = 6, WIRE_VERSION = 7 };
+/* Release 0.5.0 writes the same packets with the other number until it knows its cluster's level. */
+enum { WIRE_VERSION = 7, WIRE_VERSION_STARTING = 6 };
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The
  * time may be some years ahead. Ids from WIRE_BOOT_MAX (the year 2527) are invalid, and so are odd
@@ -30,7 +29,6 @@ enum { WIRE_BOOT_CHANCE_BITS = 12 };
 #define WIRE_BOOT_MAX ((uint64_t)1 << (44 + WIRE_BOOT_CHANCE_BITS))
 
 enum wire_header_flag {
-    WIRE_UPGRADED = 1 << 0,  /* always set, because release 0.3.0 expects it */
     WIRE_CONTACT = 1 << 1,   /* it is in contact with a majority of the voters */
     WIRE_WANTED = 1 << 2,    /* it knows the recipient as a voter, or as one that is to be */
     WIRE_SLOW_DISK = 1 << 3, /* a majority has much faster disks, so it should lead no group */
@@ -45,7 +43,6 @@ enum wire_header_flag {
 enum { WIRE_HEARD_REACHED = 1 /* in contact with the sender, and with a majority */ };
 
 struct wire_header {
-    bool newest; /* its version is WIRE_VERSION; otherwise WIRE_VERSION_OLDEST */
     uint64_t group_count;
     uint64_t flags;
     struct dun_id id;

@@ -98,7 +98,7 @@ groups:
       - alert: DunlinDegraded
         expr: >-
           max by (code, peer) (
-          dunlin_finding{code=~"edges_dead|reload_refused|renewal_failed|change_stuck|other_cluster|disk_slow|cpu_short|edge_channels_full|upgrade_needed|clock_skew|certificate_expiring"}) == 1
+          dunlin_finding{code=~"edges_dead|reload_refused|renewal_failed|change_stuck|other_cluster|disk_slow|cpu_short|edge_channels_full|clock_skew|certificate_expiring"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -121,7 +121,7 @@ groups:
       # These may be intended.
       - alert: DunlinAdvice
         expr: >-
-          max by (code, peer) (dunlin_finding{code=~"few_voters|drained|restart_needed|primaries_differ|owed_expired|not_upgraded"}) == 1
+          max by (code, peer) (dunlin_finding{code=~"few_voters|drained|restart_needed|primaries_differ|owed_expired"}) == 1
         for: 1h
         labels: {severity: info}
         annotations:

@@ -9,7 +9,7 @@
  *     In a tree, each peer gives that message an envelope with QoS 0 and STORE_ENVELOPE_LAPSED, because
  *     MQTT announces no expiry. The operation lacks it, so that (1) applies, and it is no logical state.
  * (3) A tree's channel remembers that a deletion has left its history, so a round can still tell of it.
- * (4) Deletions need FORMAT_DELETIONS (cluster/format.h). The hub decides who sees them. */
+ * (4) The hub decides who sees deletions. */
 #ifndef DUN_STORE_DELETION_H
 #define DUN_STORE_DELETION_H
 

@@ -1,6 +1,6 @@
 /* store/envelope.h: bytes that a client protocol keeps with a message, and that other protocols do not show.
  * They follow the message's tags, after a NUL. So logs, copies, files and edges carry them unchanged, and
- * no publisher can forge them, because JSON has no NUL. They need FORMAT_SESSIONS (cluster/format.h).
+ * no publisher can forge them, because JSON has no NUL.
  * Disks keep this format, whose numbers are little-endian:
  *   flags, 1 byte; the publisher's hash, 8; if flagged, the expiry in seconds, 4;
  *   if flagged, the user and the client id, each after its length, 2; the forwarded properties of MQTT */
@@ -15,7 +15,6 @@ enum store_envelope_flag {
     STORE_ENVELOPE_RETAIN = 1 << 2,
     STORE_ENVELOPE_EXPIRY = 1 << 3,
     STORE_ENVELOPE_WILL = 1 << 4,
-    /* These two need FORMAT_ROUTES. */
     STORE_ENVELOPE_SENDER = 1 << 5,
     STORE_ENVELOPE_IMPORTED = 1 << 6,
     STORE_ENVELOPE_LAPSED = 1 << 7 /* the deletion of a value that has expired; see deletion.h */

@@ -85,12 +85,10 @@ struct store {
     uint32_t namespace_count;
     struct store_namespace *namespaces; /* each keeps its index */
     bool adds_namespaces;               /* see store_config */
-    bool new_formats;                   /* see store_allow_new_formats() */
-    bool copies_owed;                   /* see store_allow_owed_records() */
     bool is_current;                    /* see store_set_current() */
     uint64_t shrinks;                   /* times that one was added, or its history shortened */
     uint64_t max_memory, state_memory;
-    bool state_is_hard, state_users;              /* see state_memory.h */
+    bool state_is_hard;                           /* see state_memory.h */
     uint32_t keys_max, channels_max, origins_max; /* of a group */
     uint8_t hash_key[16];
     struct store_guard guard;

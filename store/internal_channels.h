@@ -11,8 +11,7 @@
 #define STORE_BARRIER_PREFIX "~barrier:"
 
 /* A publish to a channel that begins with this removes the history and the last value of the channel
- * that its data names, if both are in one group. A peer of an older release has no values, and still
- * agrees on all positions. */
+ * that its data names, if both are in one group. */
 #define STORE_REMOVE_PREFIX "~remove:"
 
 /* Channels that begin with this are never dropped. Their position is the generation of a feed, and

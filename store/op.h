@@ -30,7 +30,7 @@ enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 
 #define STORE_STATE_MAX ((uint64_t)1 << 56) /* of bytes_max and other_bytes below */
 
-/* The limit by which all voters judge an operation; see state_memory.h. It needs FORMAT_STATE_USERS. */
+/* The limit by which all voters judge an operation; see state_memory.h. */
 struct store_state_limit {
     uint64_t bytes_max;    /* state_memory; 0: the flags state_full count instead */
     uint64_t other_bytes;  /* the state of the other groups */
@@ -62,8 +62,8 @@ static inline bool store_fence_is_set(const struct store_fence *f)
     return f->number != 0 || f->has_commands;
 }
 
-/* Ties a publish to the one before it in its channel, so that both can be under way together. It needs
- * FORMAT_CHAINS, and excludes a fence. */
+/* Ties a publish to the one before it in its channel, so that both can be under way together. It
+ * excludes a fence. */
 struct store_chain {
     bool
         is_set; /* its key is remembered even if its version is outdated, so that the next one finds it */

@@ -2,6 +2,7 @@
 #include "store/state_memory.h"
 
 #include "store/group.h"
+#include "store/old_formats.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/table.h"
 
@@ -45,8 +46,7 @@ bool store_state_admits(const struct store_group *g, const struct store_publish_
 {
     const struct session_table *t = g->sessions;
     struct store_state_limit limit = o->fence.limit;
-    if (limit.bytes_max == 0 || t == NULL) {
-        /* Release 0.4.0 may apply this operation too, and checks only these three. */
+    if (old_op_lacks_limit(limit.bytes_max) || t == NULL) {
         if (growth == STORE_GROWTH_VALUE) return !o->state_full;
         return !o->fence.state_full ||
                (growth != STORE_GROWTH_SESSION && growth != STORE_GROWTH_RESUMED_WILL);
@@ -63,11 +63,6 @@ bool store_state_admits(const struct store_group *g, const struct store_publish_
 
 /* ---- what a peer decides by its own settings ---- */
 
-void store_allow_state_users(struct store *s, bool allowed)
-{
-    s->state_users = allowed;
-}
-
 static uint64_t common_bytes(const struct store *s)
 {
     return s->total.value_bytes - s->total.user_bytes;
@@ -78,7 +73,7 @@ static struct store_state_limit own_limit(const struct store *s)
     return (struct store_state_limit){
         .bytes_max = s->state_memory < STORE_STATE_MAX ? s->state_memory : STORE_STATE_MAX,
         .excess_bytes = less_or_zero(common_bytes(s), s->state_memory),
-        .is_hard = s->state_is_hard || !s->state_users};
+        .is_hard = s->state_is_hard};
 }
 
 static bool is_refused(const struct store *s, uint64_t held)
@@ -95,7 +90,7 @@ bool store_state_full(const struct store *s)
 bool store_state_stamp(const struct store *s, uint32_t group, struct store_publish_options *o)
 {
     struct store_fence *f = &o->fence;
-    if (!(o->keep || f->has_commands || f->packet_id != 0) || !s->state_users) return false;
+    if (!(o->keep || f->has_commands || f->packet_id != 0)) return false;
     if (!store_fence_is_set(f)) {
         /* An edge learns late that the state is full, and might meanwhile use up the others' room. */
         bool was_full = o->state_full;

@@ -6,7 +6,7 @@
  *     below the ceiling. So nobody is refused below state_memory, and a lone user stops there.
  * (3) A state_memory that the operator has set is a hard limit for all users instead.
  * (4) The voter that receives an operation writes its limit into it, so all voters decide alike. For the
- *     common user, and without FORMAT_STATE_USERS, it writes only its verdict: the flag state_full.
+ *     common user, it writes only its verdict: the flag state_full.
  * (5) What a plain connection needs is exempt: a clean session, a small will and a few shares. It is charged,
  *     but never refused, and it cannot use up the room of small users. */
 #ifndef DUN_STORE_STATE_MEMORY_H
@@ -19,11 +19,9 @@ enum {
     STORE_STATE_USERS_MAX = 10
 };
 
-/* Tells the store whether the cluster has FORMAT_STATE_USERS. Applying an operation never depends on it. */
-void store_allow_state_users(struct store *s, bool allowed);
 /* Returns true if the common user is refused. Then propose last values with the option state_full. */
 bool store_state_full(const struct store *s);
-/* Does (4) for a publish to @group, with FORMAT_STATE_USERS. Returns true if it has changed @o. */
+/* Does (4) for a publish to @group. Returns true if it has changed @o. */
 bool store_state_stamp(const struct store *s, uint32_t group, struct store_publish_options *o);
 
 struct store_state_user {

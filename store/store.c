@@ -141,16 +141,6 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
     return DUN_OK;
 }
 
-void store_allow_new_formats(struct store *s, bool allowed)
-{
-    s->new_formats = allowed;
-}
-
-void store_allow_owed_records(struct store *s, bool allowed)
-{
-    s->copies_owed = allowed;
-}
-
 void store_set_current(struct store *s, bool is_current)
 {
     s->is_current = is_current;
@@ -437,7 +427,6 @@ static void apply_drop(struct store *s, struct store_group *g, const struct stor
             forgot |= store_group_park(s, g, c, g->epoch + 1);
     }
     if (forgot) g->epoch++;
-    out->resync = forgot && !s->new_formats; /* otherwise subscribers have holds */
     out->epoch = g->epoch;
     uint64_t before_ms = op->drop.keys_before_ms;
     store_idempotency_forget(&g->keys, before_ms < g->clock_ms ? before_ms : g->clock_ms);

@@ -69,10 +69,6 @@ const struct store_namespace *store_namespaces(const struct store *s,
 dun_err store_set_namespaces(struct store *s, const struct store_namespace *list,
                              uint32_t count) DUN_MUST_USE;
 
-/* May the store use holds (holds.h), and write records that release 0.3.0 cannot read? */
-void store_allow_new_formats(struct store *s, bool allowed);
-/* May streams and refills have the messages that only backlogs keep (backlog/copy.h)? At first they may not. */
-void store_allow_owed_records(struct store *s, bool allowed);
 /* Has this peer applied about all that is committed? Until then, which is also at first, owed messages age
  * only with the operations, because the next one may say that they were delivered in time. */
 void store_set_current(struct store *s, bool is_current);

@@ -145,17 +145,16 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     struct store_stream_out *o = dun_calloc(1, sizeof *o);
     begin_chunk(o);
     write_tables(o, &s->groups[group], op);
-    if (s->new_formats && s->groups[group].skips != NULL && RULE(SNAPSHOT_HAS_SKIPS))
+    if (s->groups[group].skips != NULL && RULE(SNAPSHOT_HAS_SKIPS))
         store_write_skips(table_record(o, STORE_RECORD_SKIPS), &s->groups[group]);
     if (RULE(SNAPSHOT_HAS_SESSIONS)) {
         const struct session_sink sink = {session_record, o};
         session_table_write(s->groups[group].sessions, &sink);
-        if (s->copies_owed) session_table_write_ghosts(s->groups[group].sessions, &sink);
+        session_table_write_ghosts(s->groups[group].sessions, &sink);
     }
     hold_values(o, &s->groups[group].values);
-    store_walk_begin(&o->walk, &s->groups[group], s->namespace_count,
-                     s->copies_owed && RULE(STREAM_HAS_OWED));
-    o->owes_lacks = s->copies_owed;
+    store_walk_begin(&o->walk, &s->groups[group], s->namespace_count, RULE(STREAM_HAS_OWED));
+    o->owes_lacks = true;
     return o;
 }
 

@@ -23,7 +23,7 @@ struct edge_header edge_client_header(const struct edge_client *c)
                             .origin = c->host->origin,
                             .session = c->session,
                             .time_ms = c->host->now_ms,
-                            .features = EDGE_READS_CLOCKS | EDGE_EXTENDED,
+                            .features = EDGE_EXTENDED,
                             .groups = c->host->group_count,
                             .addr = dun_slice_str(c->host->addr)};
     edge_stream_stamp(&c->stream, &h);

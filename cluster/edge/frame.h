@@ -30,11 +30,8 @@ enum edge_kind {
     EDGE_KINDS
 };
 
-/* Every edge announces both, because a voter of release 0.3.0 tests them. */
-enum edge_feature {
-    EDGE_READS_CLOCKS = 1,
-    EDGE_EXTENDED = 2 /* a voter ignores an edge without it, which could not read its frames */
-};
+/* Every edge announces it, because a voter of release 0.5.0 ignores an edge without it. */
+enum edge_feature { EDGE_EXTENDED = 2 };
 
 /* A packet with this session is a probe, or the reply to one. */
 enum { EDGE_PROBE = 0 };
@@ -83,7 +80,7 @@ enum edge_frame_type {
     EDGE_F_PART,   /* both ways: the next bytes of a large frame in the lane `id` */
     EDGE_F_MISSED, /* down: messages without a seq are lost to the cursor, up to `op` */
     EDGE_F_LOAD,   /* down: `count` channels lag, all may cost `bytes`; `time_ms`: wall clock */
-    /* The next two go down, and only to an edge that knows FORMAT_LEVEL_0_5. */
+    /* The next two go down. */
     EDGE_F_WATERMARK, /* the tree with the root `channel` has the watermark `seq` in `epoch` */
     EDGE_F_LAG, /* the next watermarks exclude the cursor; with EDGE_FLAG_DONE they cover it again */
     EDGE_F_TYPES
@@ -115,25 +112,25 @@ enum edge_flag {
     EDGE_FLAG_UNREAD = 2048, /* in a POSITION: op is end_seq, since a feed has no operations */
     EDGE_FLAG_MOVED = 4096,  /* in a PAGE: the channel came to this log after the range began */
     EDGE_FLAG_FAILED = 8192, /* in a PAGE: the voter has given the read up */
-    /* Every CHANGE and VERDICT has this flag, and its whole struct (cluster/change.h). */
+    /* Every CHANGE and VERDICT has this flag, because release 0.5.0 tests it. */
     EDGE_FLAG_WHOLE = 16384,
     EDGE_FLAG_STATE_FULL = 32768,
     EDGE_FLAG_CREATED = 1 << 16, /* in a RESULT */
-    /* In a READ, these two bits are an enum log_round. Release 0.3.0 takes both for the first. */
+    /* In a READ, these two bits are an enum log_round. */
     EDGE_FLAG_ROUND_VALUES = 1 << 17,
     EDGE_FLAG_ROUND_NEWEST = 1 << 18,
     /* In a PAGE of a tree, as in struct store_position. In a PAGE of a feed, FORGOTTEN says that the READ's
-     * epoch is over, and not just another partition's. Release 0.3.0 neither sets nor reads that. */
+     * epoch is over, and not just another partition's. */
     EDGE_FLAG_PARTIAL = 1 << 19,
     EDGE_FLAG_ABSENT = 1 << 20,
     EDGE_FLAG_FORGOTTEN = 1 << 21,
-    EDGE_FLAG_SURVIVORS = 1 << 22, /* in a READ; only the clients of FORMAT_SESSIONS ask for it */
-    EDGE_FLAG_OWED = 1 << 23       /* in a READ; release 0.4.0 ignores it */
+    EDGE_FLAG_SURVIVORS = 1 << 22, /* in a READ; only MQTT asks for it */
+    EDGE_FLAG_OWED = 1 << 23       /* in a READ */
 };
 
 /* A POSITION with this id is for all cursors in the trees of the group `last`: the edge has their
  * messages up to `seq`. After a change of voters, a quiet cursor then need not look back to its last
- * message, past channels that the tree has dropped since. Release 0.3.0 ignores it. */
+ * message, past channels that the tree has dropped since. */
 enum { EDGE_ALL_CURSORS = 0 };
 
 struct edge_progress {

@@ -61,7 +61,6 @@ static struct edge_session *begin(struct edge_server *s, const struct edge_peer 
     e->stream.send = edge_session_send_packet;
     e->peer = *peer;
     e->self = edge_host_is_self(s->host, peer);
-    e->watermarks.known = e->self || h->features >> EDGE_LEVEL_SHIFT >= FORMAT_LEVEL_0_5;
     e->boot = boot;
     e->origin = h->origin;
     e->number = h->session;
@@ -407,7 +406,7 @@ static dun_err take_change(struct edge_server *s, struct edge_session *e,
     struct change c;
     struct change_verdict verdict;
     struct dun_buf b = {0};
-    if ((f->flags & EDGE_FLAG_WHOLE) == 0 || !change_read(f->info, &c)) return DUN_E_MALFORMED;
+    if (!change_read(f->info, &c)) return DUN_E_MALFORMED;
     /* The host brings this server up to date, which ends every session if it may no longer serve. */
     s->host->ops->change(s->host, &c, &verdict);
     if (e->ended) return DUN_OK;
@@ -481,7 +480,6 @@ dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_
 {
     DUN_ASSERT(h->kind < EDGE_DOWN);
     DUN_ASSERT(h->addr.len <= DUN_ADDR_MAX);
-    if ((h->features & EDGE_EXTENDED) == 0) return DUN_E_STALE;
     struct edge_peer peer = {0};
     (void)snprintf(peer.name, sizeof peer.name, "%s", from_name);
     memcpy(peer.addr, h->addr.data, h->addr.len);

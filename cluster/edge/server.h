@@ -32,7 +32,7 @@ void edge_server_destroy(struct edge_server *s);
  * @edges_exist: somewhere, so recent messages are kept for those that may come. */
 void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_exist,
                      const struct edge_state *state);
-/* Errors: DUN_E_MALFORMED; DUN_E_STALE, also for an edge without EDGE_EXTENDED. */
+/* Errors: DUN_E_MALFORMED; DUN_E_STALE. */
 dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_t from_boot,
                            const struct edge_header *h, struct mp_reader *frames) DUN_MUST_USE;
 void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,

@@ -93,7 +93,6 @@ static void check_watermarks(const struct edge_session *e)
         DUN_ASSERT(e->fences[g].busy_in_trees == busy[g]);
     DUN_ASSERT(w->heap.count == in_heap && w->excluded == excluded);
     DUN_ASSERT(w->session_channels == session_channels);
-    DUN_ASSERT(w->known || !w->on);
 }
 
 /* (3), (6), (8). Returns how many of the reads are in a list of jobs. */

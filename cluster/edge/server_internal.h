@@ -122,7 +122,6 @@ struct edge_fence {
 
 /* The watermarks of a session, for the trees of one group; see server_watermark.c. */
 struct edge_watermarks {
-    bool known; /* the edge can read their frames */
     bool on;
     bool repeat; /* the next one is sent even if it has not risen */
     uint32_t group;

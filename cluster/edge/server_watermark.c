@@ -33,7 +33,7 @@ static void turn_on(struct edge_session *e, const struct edge_topic *t)
 {
     struct edge_watermarks *w = &e->watermarks;
     DUN_ASSERT(w->heap.count == 0 && w->excluded == 0 && w->session_channels == 0);
-    *w = (struct edge_watermarks){.known = true, .on = true, .group = t->group};
+    *w = (struct edge_watermarks){.on = true, .group = t->group};
     w->epoch = tree_epoch_of(e);
     w->root_len = (uint8_t)pattern_root_len(edge_topic_name(t));
     memcpy(w->root, t->name, w->root_len);
@@ -49,7 +49,7 @@ void edge_watermarks_open(struct edge_cursor *c)
     struct edge_session *e = c->job.session;
     struct edge_watermarks *w = &e->watermarks;
     DUN_ASSERT(c->busy);
-    if (!w->known || !c->in_tree) return;
+    if (!c->in_tree) return;
     bool asks = store_is_session_channel(edge_topic_name(c->topic));
     if (asks && !w->on) turn_on(e, c->topic);
     if (!edge_cursor_has_watermarks(c)) return;
@@ -102,7 +102,7 @@ uint64_t edge_watermarks_beat(struct edge_session *e)
     struct edge_watermarks *w = &e->watermarks;
     edge_watermarks_request(e, w->group);
     w->repeat = w->on;
-    return w->known && (w->on || !e->resumed) ? EDGE_FLAG_WATERMARKS : 0U;
+    return w->on || !e->resumed ? EDGE_FLAG_WATERMARKS : 0U;
 }
 
 bool edge_watermarks_are_due(const struct edge_session *e)

@@ -3,6 +3,7 @@
 #include "cluster/identity/identity.h"
 
 #include "base/assert.h"
+#include "cluster/migrate/migrate.h"
 #include "cluster/rules.h"
 
 #include <stdio.h>
@@ -46,7 +47,6 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster)
             dun_id_is_none(former) ? "-" : dun_id_text(former, before));
     id->former = former;
     id->changed_ms = id->backed_ms = groups_stamp(id->groups);
-    id->peers->survey_due |= id->local->kept_out;
     id->reports.count = 0;
     id->reports_since_ms = id->claim_ms = id->other_ms = 0;
     schedule_heartbeat_now(id->schedule, id->shared->now_ms);
@@ -84,7 +84,7 @@ static bool follows_member(const struct cluster_identity *id, const struct label
     bool has_id = !dun_id_is_none(id->shared->cluster), exists = l->standing != LABEL_ADRIFT;
     if (dun_id_is_none(l->cluster)) return false;
     if (vsr_status(id->groups->at[0]) != VSR_RECOVERING)
-        return !has_id && first_id_is_ours(id, l->cluster, from);
+        return !has_id && first_id_is_ours(id->groups, l->cluster, from);
     if (!member) return false;
     if (!has_id) return exists || !is_backed(id);
     return !is_backed(id) && (exists || dun_id_less(id->shared->cluster, l->cluster));
@@ -228,8 +228,7 @@ static dun_err refuse_packet(struct cluster_identity *id, const struct node_even
     if (ev->packet.plane == NODE_GOSSIP && swim_peek(bytes, ev->packet.from_name, &peek) != DUN_OK)
         return DUN_E_MALFORMED;
     if (peek.asks) send_notice(id, LABEL_ANSWER, peek.addr, ev->packet.from_name, peek.question);
-    if (!is_a_cluster(l))
-        return peek.question != 0 && peek.question < SWIM_TOKEN_FIRST ? DUN_E_VERSION : DUN_E_STALE;
+    if (!is_a_cluster(l)) return DUN_E_STALE;
     if (peek.answer != 0) note_report(id, l, peek.answer, peek.addr, false);
     note_claim(id, l, ev->packet.plane, bytes);
     stray_note(id, ev->packet.from_name, l, NULL);
@@ -316,7 +315,7 @@ void identity_tick(struct cluster_identity *id)
     if (id->reports_since_ms != 0) choose_cluster(id);
     stray_tick(id);
     struct dun_id first;
-    if (first_id_is_due(id, &first)) identity_take_id(id, first);
+    if (first_id_is_due(id->groups, &first)) identity_take_id(id, first);
     look_around(id);
     if (id->reports.count == 0 || within(id, id->probed_ms, PROBE_MS)) return;
     id->probed_ms = groups_stamp(id->groups);
@@ -324,14 +323,12 @@ void identity_tick(struct cluster_identity *id)
         send_notice(id, LABEL_QUESTION, id->reports.at[i].addr, "", id->reports.at[i].token);
 }
 
-static void announce_what_is_stored(struct cluster_identity *id)
+static void announce_level(struct cluster_identity *id)
 {
     struct peer_state *state = &id->local->state;
-    bool has_id = groups_cluster_id_is_stored(id->groups);
-    uint32_t level = groups_level_to_announce(id->groups);
-    if (has_id == state->has_id && level == state->level) return;
+    uint32_t level = groups_own_level(id->groups);
+    if (level == state->level) return;
     id->peers->survey_due |= level > state->level; /* older peers no longer fit */
-    state->has_id = has_id;
     state->level = level;
     members_announce(id->peers);
 }
@@ -350,7 +347,7 @@ void identity_update_gossip(struct cluster_identity *id)
         swim_ask_seeds(id->peers->swim, id->shared->now_ms, &so);
         members_apply(id->peers, so);
     }
-    announce_what_is_stored(id);
+    announce_level(id);
 }
 
 void identity_check(const struct cluster_identity *id)

@@ -48,10 +48,6 @@ struct cluster_identity {
     struct label claim;
     uint64_t claim_ms; /* when that cluster last contacted us */
 
-    /* first_id.c sets these two while we have no id. */
-    uint64_t recovered_ms; /* when we first had all groups */
-    bool saw_old_cluster;  /* a cluster that is not upgraded has kept us out */
-
     /* stray.c sets the remaining fields. */
     struct other_cluster other;
     /* When the first and the last packet of the cluster in `other` arrived. */
@@ -99,15 +95,5 @@ void stray_note(struct cluster_identity *id, const char *from_name, const struct
 bool stray_by_name(const struct cluster_identity *id);
 void stray_tick(struct cluster_identity *id);
 void stray_status(const struct cluster_identity *id, struct node_status *s);
-
-/* ---- first_id.c ---- */
-
-/* Call it at each tick. Returns true if our history has no id, and should now get *@out. */
-bool first_id_is_due(struct cluster_identity *id, struct dun_id *out);
-/* Returns true if the cluster with this id began without one. */
-bool first_id_was_given(struct dun_id cluster);
-/* Returns true if @cluster, the id of the peer @from, is the one that our history gets. Requires the
- * state of group 0. */
-bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster, const char *from);
 
 #endif

@@ -11,7 +11,7 @@
 
 enum {
     META_VERSION = 1,
-    META_ZONE_MAX = 31, /* release 0.3.0 reads no more */
+    META_ZONE_MAX = 31, /* release 0.5.0 reads no more */
     LENGTH_BYTES = 2,   /* before a short string */
     META_STATE_MAX = 5 * (1 + (int)sizeof(uint64_t)) + 2 + 2 + META_ZONE_MAX,
     /* The list of voters gets the room that all other fields leave. */
@@ -26,7 +26,6 @@ enum {
     META_EDGE = 1 << 3,
     META_SERVES_EDGES = 1 << 4,
     META_FEEDS_BEHIND = 1 << 5,
-    META_HAS_ID = 1 << 6,
     META_STOPPING = 1 << 7,
     META_COPYING = 1 << 8,
     /* Two small numbers share the flags' field, with three bits each. */
@@ -39,13 +38,8 @@ enum {
     META_MEMORY_SHIFT = 23 /* the rest of the field */
 };
 
-/* Two fields hold a format level in their upper bits. In the lower bits, earlier releases announce
- * each format that they read, and each that their cluster uses. */
-enum {
-    META_LEVEL_SHIFT = 9,
-    META_READS_0_3 = 0x153,     /* what release 0.3.0 announces, and expects of others */
-    META_READS_LABELS = 1 << 8, /* of those bits, the one that no release before it has */
-};
+/* Two fields hold a format level in their upper bits. Only releases up to 0.5.0 set lower ones. */
+enum { META_LEVEL_SHIFT = 9 };
 
 _Static_assert(DUN_VOTERS_MAX == (int)META_NUMBER_MASK, "three bits hold any number of voters");
 
@@ -106,9 +100,8 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     mp_write_uint(out, local->file_hash);
     mp_write_bytes(out, dun_slice(voters, len));
     /* A reader ignores what follows the fields that it knows, so new ones go last. */
-    mp_write_uint(out, META_READS_0_3 | state->level_max << META_LEVEL_SHIFT);
-    bool has_id = !dun_id_is_none(groups->shared.cluster);
-    mp_write_uint(out, has_id ? META_READS_0_3 | state->level << META_LEVEL_SHIFT : 0);
+    mp_write_uint(out, state->level_max << META_LEVEL_SHIFT | state->serves_old_levels);
+    mp_write_uint(out, state->level << META_LEVEL_SHIFT);
     mp_write_bool(out, state->ready);
     mp_write_uint(out, 0); /* Release 0.5.0 has its hash of the namespaces here. */
     mp_write_uint(
@@ -116,7 +109,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
         (state->replicates ? META_REPLICATES : 0u) | (state->has_history ? META_HISTORY : 0u) |
             (state->candidate && !local->kept_out ? META_CANDIDATE : 0u) |
             (state->edge ? META_EDGE : 0u) | (state->serves_edges ? META_SERVES_EDGES : 0u) |
-            (state->feeds_behind ? META_FEEDS_BEHIND : 0u) | (state->has_id ? META_HAS_ID : 0u) |
+            (state->feeds_behind ? META_FEEDS_BEHIND : 0u) |
             (state->stopping ? META_STOPPING : 0u) | (state->copying ? META_COPYING : 0u) |
             (state->stop_reserved ? META_STOP_RESERVED : 0u) |
             (state->drained ? META_DRAINED : 0u) | (uint32_t)state->storage << META_STORAGE_SHIFT |
@@ -129,14 +122,6 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     write_optional(local, zone, out);
 }
 
-static uint32_t read_level_max(struct mp_reader *r)
-{
-    uint64_t field = mp_read_uint(r);
-    uint32_t level = field >> META_LEVEL_SHIFT & FORMAT_LEVEL_MAX;
-    return level == FORMAT_LEVEL_NONE && (field & META_READS_LABELS) != 0 ? FORMAT_LEVEL_0_3
-                                                                          : level;
-}
-
 bool meta_read(struct dun_slice bytes, struct meta *m)
 {
     struct mp_reader r = mp_reader(bytes);
@@ -147,36 +132,31 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     m->version = mp_read_bytes(&r, DUN_NAME_MAX);
     m->cluster_hash = mp_read_uint(&r);
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
-    /* The first release sends no more fields. Accept its metadata anyway, so that we can still
-     * report its address and version. */
-    if (mp_ok(&r) && !mp_at_end(&r)) {
-        m->state.level_max = read_level_max(&r);
-        m->state.level = mp_read_uint(&r) >> META_LEVEL_SHIFT & FORMAT_LEVEL_MAX;
-        m->state.ready = mp_read_bool(&r);
-        (void)mp_read_uint(&r); /* see write_optional() */
-        uint64_t flags = mp_read_uint(&r);
-        m->state.replicates = (flags & META_REPLICATES) != 0;
-        m->state.has_history = (flags & META_HISTORY) != 0;
-        m->state.candidate = (flags & META_CANDIDATE) != 0;
-        m->state.edge = (flags & META_EDGE) != 0;
-        m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
-        m->state.feeds_behind = (flags & META_FEEDS_BEHIND) != 0;
-        m->state.has_id = (flags & META_HAS_ID) != 0;
-        m->state.stopping = (flags & META_STOPPING) != 0;
-        m->state.copying = (flags & META_COPYING) != 0;
-        m->state.stop_reserved = (flags & META_STOP_RESERVED) != 0;
-        m->state.drained = (flags & META_DRAINED) != 0;
-        m->state.holds_less = (flags & META_HOLDS_LESS) != 0;
-        m->state.memory_kib = flags >> META_MEMORY_SHIFT;
-        uint64_t storage = flags >> META_STORAGE_SHIFT & META_NUMBER_MASK;
-        if (storage <= STORAGE_ALWAYS) m->state.storage = (enum storage_mode)storage;
-        m->state.voters_wanted = flags >> META_WANTED_SHIFT & META_NUMBER_MASK;
-        if (m->state.level == FORMAT_LEVEL_NONE && m->state.has_history && m->state.has_id)
-            m->state.level = FORMAT_LEVEL_0_3; /* that release announces no level */
-        m->state.choice = mp_read_uint(&r);
-        m->zone = mp_read_bytes(&r, META_ZONE_MAX);
-    }
-    if (mp_ok(&r) && !mp_at_end(&r)) m->cluster_name_hash = mp_read_uint(&r);
+    uint64_t level_max = mp_read_uint(&r);
+    m->state.level_max = level_max >> META_LEVEL_SHIFT & FORMAT_LEVEL_MAX;
+    m->state.serves_old_levels = level_max % (1 << META_LEVEL_SHIFT) != 0;
+    m->state.level = mp_read_uint(&r) >> META_LEVEL_SHIFT & FORMAT_LEVEL_MAX;
+    m->state.ready = mp_read_bool(&r);
+    (void)mp_read_uint(&r); /* see write_optional() */
+    uint64_t flags = mp_read_uint(&r);
+    m->state.replicates = (flags & META_REPLICATES) != 0;
+    m->state.has_history = (flags & META_HISTORY) != 0;
+    m->state.candidate = (flags & META_CANDIDATE) != 0;
+    m->state.edge = (flags & META_EDGE) != 0;
+    m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
+    m->state.feeds_behind = (flags & META_FEEDS_BEHIND) != 0;
+    m->state.stopping = (flags & META_STOPPING) != 0;
+    m->state.copying = (flags & META_COPYING) != 0;
+    m->state.stop_reserved = (flags & META_STOP_RESERVED) != 0;
+    m->state.drained = (flags & META_DRAINED) != 0;
+    m->state.holds_less = (flags & META_HOLDS_LESS) != 0;
+    m->state.memory_kib = flags >> META_MEMORY_SHIFT;
+    uint64_t storage = flags >> META_STORAGE_SHIFT & META_NUMBER_MASK;
+    if (storage <= STORAGE_ALWAYS) m->state.storage = (enum storage_mode)storage;
+    m->state.voters_wanted = flags >> META_WANTED_SHIFT & META_NUMBER_MASK;
+    m->state.choice = mp_read_uint(&r);
+    m->zone = mp_read_bytes(&r, META_ZONE_MAX);
+    m->cluster_name_hash = mp_read_uint(&r);
     if (mp_ok(&r) && !mp_at_end(&r)) m->credentials = mp_read_bytes(&r, DUN_META_MAX);
     m->zone_name = mp_ok(&r) && !mp_at_end(&r) ? mp_read_bytes(&r, DUN_ZONE_MAX) : m->zone;
     if (mp_ok(&r) && !mp_at_end(&r)) m->state.namespaces = mp_read_uint(&r);

@@ -30,23 +30,20 @@ static void write_header(struct peers *peers, uint32_t to)
     DUN_ASSERT(to != peers->shared->replicas.self);
     const struct vsr_shared *shared = peers->shared;
     struct flow *flow = &peers->shared->outbox.flows[to];
-    struct wire_header h = {
-        /* An older peer that we shun then reports the version, and not a closed port. */
-        .newest = format_is_allowed(FORMAT_WIRE_7, groups_level(peers->groups)) ||
-                  peers->contacts[to].shunned,
-        .group_count = peers->groups->count,
-        .flags = WIRE_UPGRADED | disks_flags(peers) | (shared->contact ? WIRE_CONTACT : 0u) |
-                 (replica_in(peers->groups->wanted_slots, to) ? WIRE_WANTED : 0u) |
-                 (peers->local->config.wants_together ? WIRE_TOGETHER : 0U) |
-                 (shared->draining ? WIRE_DRAINING : 0U),
-        .id = shared->replicas.ids[shared->replicas.self],
-        .wall_ms = shared->wall_ms,
-        .sent_ms = shared->now_ms,
-        .echo_ms = peers->contacts[to].sent_ms,
-        .to_boot = shared->boots[to],
-        .order = ++peers->packet_order,
-        .sent_bytes = flow->sent,
-        .taken_bytes = flow->received};
+    struct wire_header h = {.group_count = peers->groups->count,
+                            .flags =
+                                disks_flags(peers) | (shared->contact ? WIRE_CONTACT : 0u) |
+                                (replica_in(peers->groups->wanted_slots, to) ? WIRE_WANTED : 0u) |
+                                (peers->local->config.wants_together ? WIRE_TOGETHER : 0U) |
+                                (shared->draining ? WIRE_DRAINING : 0U),
+                            .id = shared->replicas.ids[shared->replicas.self],
+                            .wall_ms = shared->wall_ms,
+                            .sent_ms = shared->now_ms,
+                            .echo_ms = peers->contacts[to].sent_ms,
+                            .to_boot = shared->boots[to],
+                            .order = ++peers->packet_order,
+                            .sent_bytes = flow->sent,
+                            .taken_bytes = flow->received};
     flow->reported = flow->received;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (shared->fresh[i] || shared->usable[i])
@@ -67,8 +64,7 @@ static void send_frames(struct peers *peers, uint32_t to, struct dun_slice frame
     const struct contact *p = &peers->contacts[to];
     peers->shared->outbox.flows[to].sent += frames.len;
     if (p->addr[0] == '\0' || !swim_joined(peers->swim)) return;
-    if (lists_differ(peers, p)) return;
-    if (p->shunned) frames.len = 0;
+    if (lists_differ(peers, p) || p->shunned) return;
     write_header(peers, to);
     packets_send(peers, NODE_REPLICATION, p->addr, peers->shared->replicas.names[to],
                  dun_buf_view(&peers->local->scratch), frames);

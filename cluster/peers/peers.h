@@ -35,7 +35,7 @@ enum {
 };
 
 /* Whether we can work with another peer's release; releases.c has the cases. */
-enum release_fit { RELEASE_FITS, RELEASE_TOO_OLD, RELEASE_TOO_NEW, RELEASE_WITHOUT_ID };
+enum release_fit { RELEASE_FITS, RELEASE_TOO_OLD, RELEASE_TOO_NEW, RELEASE_OLD_CLUSTER };
 
 struct kept_out {
     enum release_fit why; /* RELEASE_FITS: we are not kept out */
@@ -217,7 +217,7 @@ void releases_warn_if_too_old(struct peers *peers, const char *name, const struc
 /* Zero it, note each other live peer, and conclude. */
 struct release_survey {
     uint32_t level; /* the highest that a peer announces, and that we know */
-    bool has_older; /* a peer knows fewer levels than we do, so its fit depends on the level */
+    bool has_older; /* a peer has an older release, so its fit depends on the level */
     struct kept_out kept_out;
 };
 

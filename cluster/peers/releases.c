@@ -1,38 +1,32 @@
 /* cluster/peers/releases.c: keeps this peer apart from peers whose release it cannot work with.
- * Such peers see each other in the gossip, so that both sides can say what is wrong. But we drop
- * their replication packets, and they cannot read ours. There are three cases:
+ * Such peers see each other in the gossip, so that both sides can say what is wrong. But we exchange
+ * no replication packets with them. There are three cases:
  * (1) The other peer does not know our cluster's format level. We go on without it.
  * (2) We do not know its cluster's format level. We are kept out.
- * (3) We have no cluster id, and it belongs to a cluster that was never given one. We are kept out,
- *     because that cluster could neither read what we write nor return to its own formats.
- * A peer that is kept out does not become ready, founds no cluster, and makes up no id. */
+ * (3) It serves a cluster below FORMAT_LEVEL_OLDEST. We are kept out, because we write only formats
+ *     that some peer of that cluster may not know (migrate/migrate.h).
+ * A peer that is kept out does not become ready, and founds no cluster. */
 #include "cluster/peers/peers.h"
 
 #include "base/name.h"
+#include "cluster/migrate/migrate.h"
 #include "cluster/rules.h"
 
 #include <stdio.h>
 
 #define UPGRADE_STEPS \
-    "run release 0.3.0 on all peers, then dunlin cluster upgrade, then this release"
+    "run release 0.5.0 on all peers, then dunlin cluster upgrade, then this release"
 #define INSTALL_STEPS "install the same dunlind on all peers"
-
-/* An edge holds nothing, so it matters only if its cluster may be the one in our files. */
-static bool runs_without_id(const struct peers *peers, const struct peer_state *s)
-{
-    if (s->level_max == FORMAT_LEVEL_NONE)
-        return s->replicates || !s->edge || peers->local->state.has_history;
-    return s->level_max == FORMAT_LEVEL_0_3 && s->has_history && !s->has_id;
-}
 
 enum release_fit releases_fit(const struct peers *peers, const struct peer_state *s)
 {
-    if (dun_id_is_none(peers->shared->cluster) && runs_without_id(peers, s))
-        return RULE(KEEPS_OUT_OF_OLD_CLUSTER) ? RELEASE_WITHOUT_ID : RELEASE_FITS;
-    if (s->level_max == FORMAT_LEVEL_NONE) return RELEASE_TOO_OLD;
+    uint32_t level = groups_level(peers->groups);
+    if (level < FORMAT_LEVEL_OLDEST && RULE_IF(KEEPS_OUT_OF_OLD_CLUSTER, migrate_is_refused_by(s)))
+        return RELEASE_OLD_CLUSTER;
     if (!RULE(LEVEL_IS_REQUIRED)) return RELEASE_FITS;
     if (s->level > peers->local->state.level_max) return RELEASE_TOO_NEW;
-    return s->level_max < groups_level(peers->groups) ? RELEASE_TOO_OLD : RELEASE_FITS;
+    return s->level_max < level || s->level_max < FORMAT_LEVEL_OLDEST ? RELEASE_TOO_OLD
+                                                                      : RELEASE_FITS;
 }
 
 static void log_mismatch(struct peers *peers, const char *name, const struct meta *meta,
@@ -41,12 +35,12 @@ static void log_mismatch(struct peers *peers, const char *name, const struct met
     static const char *const causes[] = {
         [RELEASE_TOO_OLD] = "it cannot read the formats of this cluster",
         [RELEASE_TOO_NEW] = "its cluster uses the formats of a later release",
-        [RELEASE_WITHOUT_ID] = "its cluster is not upgraded"};
+        [RELEASE_OLD_CLUSTER] = "its cluster is not upgraded"};
     struct dun_slice theirs = dun_name_ok(meta->version) ? meta->version : dun_slice_str("unknown");
     dun_log(peers->shared->log, DUN_LOG_ERROR,
             "version_mismatch peer=%s ours=%s why=\"%s\" remedy=\"%s\" theirs=%.*s", name,
             peers->local->config.version, causes[fit],
-            fit == RELEASE_WITHOUT_ID ? UPGRADE_STEPS : INSTALL_STEPS, (int)theirs.len,
+            fit == RELEASE_OLD_CLUSTER ? UPGRADE_STEPS : INSTALL_STEPS, (int)theirs.len,
             (const char *)theirs.data);
 }
 
@@ -64,7 +58,7 @@ void releases_note(struct peers *peers, struct release_survey *survey, const cha
     peers->contacts[replicas_find(&peers->shared->replicas, name)].shunned = fit != RELEASE_FITS;
     if (s->level > survey->level && s->level <= peers->local->state.level_max)
         survey->level = s->level;
-    survey->has_older |= s->level_max < peers->local->state.level_max;
+    survey->has_older |= s->level_max < peers->local->state.level_max || s->serves_old_levels;
     if (fit == RELEASE_FITS || fit == RELEASE_TOO_OLD || survey->kept_out.why != RELEASE_FITS)
         return;
     survey->kept_out.why = fit;
@@ -84,7 +78,7 @@ void releases_conclude(struct peers *peers, const struct release_survey *survey)
 void releases_explain(const struct peers *peers, char *why, size_t size)
 {
     const char *by = peers->kept_out.by;
-    if (peers->kept_out.why == RELEASE_WITHOUT_ID)
+    if (peers->kept_out.why == RELEASE_OLD_CLUSTER)
         (void)snprintf(why, size, "%.40s is in a cluster that is not upgraded: " UPGRADE_STEPS, by);
     else
         (void)snprintf(why, size,

@@ -138,11 +138,6 @@ static void send_waiting(struct submits *submits, uint32_t group, const struct r
     }
 }
 
-static bool knows_deletions(const struct submits *submits)
-{
-    return format_is_allowed(FORMAT_DELETIONS, groups_level(submits->groups));
-}
-
 static dun_err may_accept(const struct submits *submits, const struct node_event *ev,
                           const struct route_state *route)
 {
@@ -156,13 +151,6 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
     if (!route->accepts || submits->closed) return DUN_E_UNREADY;
-    if (store_tags_delete(ev->submit.tags) && !knows_deletions(submits)) return DUN_E_VERSION;
-    if (store_fence_is_set(&ev->submit.options.fence) &&
-        !format_is_allowed(FORMAT_SESSIONS, groups_level(submits->groups)))
-        return DUN_E_VERSION;
-    if (ev->submit.options.chain.is_set &&
-        !format_is_allowed(FORMAT_CHAINS, groups_level(submits->groups)))
-        return DUN_E_VERSION;
     if (submits->count >= DUN_PENDING_MAX || submits->bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
@@ -215,8 +203,6 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
         (void)store_state_stamp(submits->shared->store, group, &op.publish.options);
     if (op.publish.options.fence.has_commands)
         op.publish.options.fence.boot = submits->local->config.boot;
-    if (op.publish.options.value_ttl_ms > STORE_TTL_ANNOUNCED && !knows_deletions(submits))
-        op.publish.options.value_ttl_ms -= STORE_TTL_ANNOUNCED;
     if (q->next - q->first == q->capacity) queue_grow(q);
     struct submit *p = slot(q, q->next);
     *p = (struct submit){

@@ -3,11 +3,6 @@
 
 enum { REPORT_MS = 5000 /* a report counts for so long */ };
 
-bool retention_is_on(const struct retention *r)
-{
-    return format_is_allowed(FORMAT_RETENTION, groups_level(r->groups));
-}
-
 struct retention_peer *retention_peer(const struct retention *r, uint32_t slot)
 {
     const struct replicas *replicas = &r->shared->replicas;
@@ -56,7 +51,7 @@ void retention_send(struct retention *r, uint32_t slot, uint32_t group, struct d
 
 void retention_send_to_all(struct retention *r, uint32_t group, struct dun_slice bytes)
 {
-    for (uint32_t i = 0; i < r->shared->replicas.count && retention_is_on(r); i++)
+    for (uint32_t i = 0; i < r->shared->replicas.count; i++)
         if (i != r->shared->replicas.self && r->shared->fresh[i])
             retention_send(r, i, group, bytes);
 }

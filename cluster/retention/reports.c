@@ -160,7 +160,7 @@ void retention_begin_pass(const struct retention *r, uint32_t group, struct stor
     uint32_t quorum = vsr_roster(v)->quorum, count = 1;
     begin_own_pass(r, group, pass);
     pass->unapplied = vsr_head(v) != vsr_commit(v);
-    pass->alone = !RULE_IF(MAJORITY_DECIDES_DROP, quorum > 1 && retention_is_on(r));
+    pass->alone = !RULE_IF(MAJORITY_DECIDES_DROP, quorum > 1);
     if (pass->alone) return;
     struct store_horizon all[DUN_VOTERS_MAX][STORE_SHARES] = {0};
     uint64_t early_ms[DUN_VOTERS_MAX] = {DUN_IDEMPOTENCY_TTL_MS - pass->key_window_ms};

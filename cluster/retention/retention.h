@@ -5,8 +5,7 @@
  * (2) A last value lasts as long as most voters want, whichever peer took the publish (settings.c).
  * (3) A voter that keeps less than most others gossips that. It then leads no group, and is the last
  *     choice for a copy and for an edge.
- * (4) A replica that has less than its settings keep fetches the rest (refill.c).
- * Below FORMAT_RETENTION nothing is sent, and a primary decides alone. */
+ * (4) A replica that has less than its settings keep fetches the rest (refill.c). */
 #ifndef DUN_CLUSTER_RETENTION_RETENTION_H
 #define DUN_CLUSTER_RETENTION_RETENTION_H
 
@@ -86,7 +85,6 @@ struct retention {
 
 /* ---- frames.c ---- */
 
-bool retention_is_on(const struct retention *r);
 /* What @slot has told us; NULL: nothing. */
 struct retention_peer *retention_peer(const struct retention *r, uint32_t slot);
 /* Its last report about @group; NULL: none counts. */

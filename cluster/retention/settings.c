@@ -148,8 +148,8 @@ void retention_settings_compare(struct retention *r)
     r->differ = false;
     *status =
         (struct retention_status){.refilling = status->refilling, .refilled = status->refilled};
-    status->compared = r->groups->recovered && groups_self_votes(r->groups) &&
-                       (!retention_is_on(r) || voters.count == voter_count);
+    status->compared =
+        r->groups->recovered && groups_self_votes(r->groups) && voters.count == voter_count;
     compare_memory(r, memories, memory_count);
     if (status->setting == NULL && lacks_namespace(r, &voters)) status->setting = "namespaces";
     const struct store_namespace *list = store_namespaces(r->shared->store, &count);
@@ -174,7 +174,7 @@ struct dun_blob *retention_correct_publish(struct retention *r, struct dun_slice
     struct store_op op;
     uint32_t count;
     if (!RULE_IF(VALUES_LAST_AS_USUAL, r->differ || r->peers->namespaces_differ) ||
-        !retention_is_on(r) || store_op_decode(bytes, &op) != DUN_OK)
+        store_op_decode(bytes, &op) != DUN_OK)
         return NULL;
     const struct store_namespace *ns = store_ns(r->shared->store, op.publish.channel);
     if (ns == NULL || store_tags_delete(op.publish.tags)) return NULL;

@@ -128,8 +128,7 @@ uint64_t swim_deadline_ms(const struct swim *s);
 dun_err swim_recv(struct swim *s, uint64_t now_ms, const char *from_name, uint64_t from_boot,
                   struct dun_slice packet, const struct swim_out **out) DUN_MUST_USE;
 
-/* Releases before 0.3.0 count the tokens of their seeds from 1, so a question shows that such a
- * peer asks. */
+/* Release 0.5.0 takes a question with a lower token for that of an incompatible release. */
 enum { SWIM_TOKEN_FIRST = 1 << 30 };
 
 /* What a packet says of itself, for a caller that does not pass it on. */

@@ -4,6 +4,7 @@
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
+#include "cluster/migrate/migrate.h"
 #include "cluster/peers/agreement.h"
 #include "cluster/rules.h"
 

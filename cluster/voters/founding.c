@@ -95,7 +95,7 @@ void founding_draw_id(struct voters *voters, uint64_t era)
     voters->shared->forms += voters->groups->count;
     char older[DUN_NAME_MAX + 1];
     uint32_t level = voters->local->state.level_max;
-    while (level > FORMAT_LEVEL_0_3 && releases_find_older(voters->peers, level, older) &&
+    while (level > FORMAT_LEVEL_OLDEST && releases_find_older(voters->peers, level, older) &&
            RULE(LEVEL_WAITS_FOR_ALL))
         level--;
     uint64_t random = dun_prng_next(&voters->shared->prng);

@@ -3,6 +3,7 @@
  * group's record (intent.h). Both check that all peers know the level. */
 #include "cluster/voters/voters.h"
 
+#include "cluster/migrate/migrate.h"
 #include "cluster/rules.h"
 
 enum { REQUEST_MS = 10000 }; /* outlasts a change of the primary */
@@ -38,7 +39,7 @@ static bool may_raise(const struct voters *voters, uint32_t level, struct change
 }
 
 /* A voter that is down, or that starts without a history, gets the level with group 0. */
-static bool is_stored_by_voters(const struct voters *voters, uint32_t level)
+static bool is_reached_by_voters(const struct voters *voters, uint32_t level)
 {
     struct meta m;
     uint32_t count = 0;
@@ -63,7 +64,7 @@ void level_ask(struct voters *voters, bool dry_run, struct change_verdict *out)
         change_refuse(out, "voter_not_ready", "%s is not a ready voter; ask one that is",
                       voters->local->name);
     } else if (groups_level(voters->groups) >= newest) {
-        out->done = is_stored_by_voters(voters, newest);
+        out->done = is_reached_by_voters(voters, newest);
     } else if (may_raise(voters, newest, out) && !dry_run) {
         voters->level_until_ms = voters->shared->now_ms + REQUEST_MS;
         schedule_heartbeat_now(voters->schedule, voters->shared->now_ms);
@@ -83,6 +84,7 @@ void level_tick(struct voters *voters)
 {
     struct change_verdict unused;
     uint32_t newest = voters->local->state.level_max;
+    if (migrate_level_is_due(voters->groups)) pending_record_level(voters, FORMAT_LEVEL_OLDEST);
     if (voters->shared->now_ms >= voters->level_until_ms) return;
     /* The operator may have been told of this refusal, so the request must not outlast it. */
     if (groups_level(voters->groups) >= newest || !may_raise(voters, newest, &unused)) {

@@ -36,7 +36,7 @@ static void count_groups(struct voters *voters)
         voters->groups->member_slots |= vsr_seats(voters->groups->at[g]);
     if (with_state != 0 && !voters->local->state.has_history) {
         voters->local->state.has_history = voters->peers->survey_due = true;
-        voters->local->state.level = groups_level_to_announce(voters->groups);
+        voters->local->state.level = groups_own_level(voters->groups);
         members_announce(voters->peers);
     }
     if (with_state != voters->groups->count || voters->groups->has_all) return;
@@ -48,7 +48,6 @@ void voters_update(struct voters *voters)
     struct vsr_shared *shared = voters->shared;
     const struct roster *names = vsr_roster(voters->groups->at[0]);
     voters->groups->reconfigurations = shared->seals;
-    shared->compares_choices = format_is_allowed(FORMAT_CHOSEN, groups_level(voters->groups));
     count_groups(voters);
     /* We may have other groups but not group 0, if all peers that held group 0 were lost while we
      * were still copying. Then take the voters from the first group that we have. */

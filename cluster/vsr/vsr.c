@@ -186,10 +186,10 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->would_vote = v->view.era != 0 && vsr_era_would_vote(v);
     f->works = vsr_works(v);
     f->lineage = v->lineage;
-    f->chosen = v->shared->compares_choices ? v->chosen : (struct wire_choice){0};
+    f->chosen = v->chosen;
     f->clock_ms = vsr_clock_guess(v);
     f->clock_unsure = v->clock_unsure || !vsr_has_memory(v);
-    f->clock_floor_ms = v->clock_unsure && v->shared->sends_clock_floor ? vsr_clock(v) : 0;
+    f->clock_floor_ms = v->clock_unsure ? vsr_clock(v) : 0;
     f->commit_mark = vsr_loss_mark(v, f->commit);
     f->head_mark = vsr_loss_mark(v, f->head);
     f->found_loss = v->loss != VSR_LOSS_NONE;

@@ -79,7 +79,6 @@ struct vsr_shared {
     struct roster forced;   /* if not empty: the operator's names for a new era */
     enum vsr_founding founding;
     struct dun_id cluster;    /* see identity.h; none: eras of unrelated histories may meet */
-    bool compares_choices;    /* the format level allows FORMAT_CHOSEN; see vsr_replaced.c */
     uint64_t given_up;        /* slots whose memory the operator has declared lost */
     uint64_t answering;       /* slots whose present id has lately answered a packet of ours */
     uint64_t broken;          /* slots whose link broke, and that have not been heard since */
@@ -105,7 +104,6 @@ struct vsr_shared {
     /* The logs of all groups have one budget; a voter that needs more gets a snapshot. A log is
      * trimmed for it only down to its share, log_bytes_max. */
     uint64_t log_budget, log_bytes_max;
-    bool sends_clock_floor; /* the format level allows it */
     struct store *store;
     struct journal *journal; /* NULL: there is no data directory */
     uint64_t sync_ms;        /* the longest that a batch of it took lately */

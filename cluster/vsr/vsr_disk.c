@@ -18,7 +18,7 @@
 #include "base/name.h"
 #include "store/journal/journal_rules.h"
 
-enum { SEAT_FIELDS = 3, FORMAT_WITH_CHOSEN = 3 };
+enum { SEAT_FIELDS = 3 };
 
 struct kept_state {
     struct vsr_view view, log_view;
@@ -30,12 +30,12 @@ struct kept_state {
 
 static bool keeps_loss(const struct vsr *v)
 {
-    return v->loss != VSR_LOSS_NONE && !dun_id_is_none(v->shared->cluster);
+    return v->loss != VSR_LOSS_NONE;
 }
 
 static bool keeps_chosen(const struct vsr *v)
 {
-    return v->chosen.view.era != 0 && journal_next_format(v->shared->journal) >= FORMAT_WITH_CHOSEN;
+    return v->chosen.view.era != 0;
 }
 
 static void write_state(const struct vsr *v, struct dun_buf *b)

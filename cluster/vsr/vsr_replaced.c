@@ -45,26 +45,24 @@ static int compare_choices(struct wire_choice a, struct wire_choice b)
 }
 
 /* Returns true if the era of the ROSTER @f prevails over another, which the other arguments describe. */
-static bool prevails_over(const struct vsr *v, const struct wire_frame *f, struct vsr_view log_view,
+static bool prevails_over(const struct wire_frame *f, struct vsr_view log_view,
                           struct wire_choice chosen, const struct roster *roster)
 {
     int order =
         compare_choices(resolve_chosen(f->chosen, f->log_view), resolve_chosen(chosen, log_view));
-    /* A peer that has just joined may not know the format level yet, but the frame shows it. */
-    bool compares = v->shared->compares_choices || f->chosen.view.era != 0;
-    if (!compares || roster_same_names(roster, &f->roster)) order = 0;
+    if (roster_same_names(roster, &f->roster)) order = 0;
     return rules_era_prevails(order, f->log_view.era > log_view.era);
 }
 
 bool vsr_prevails_over_offer(const struct vsr *v, const struct wire_frame *f)
 {
-    return prevails_over(v, f, v->offer.view, v->offer.chosen, &v->offer.roster);
+    return prevails_over(f, v->offer.view, v->offer.chosen, &v->offer.roster);
 }
 
 bool vsr_replaced_by(const struct vsr *v, const struct wire_frame *f)
 {
     return f->type == WIRE_ROSTER && f->works && f->log_view.era < v->log_view.era &&
-           prevails_over(v, f, v->log_view, v->chosen, &v->roster);
+           prevails_over(f, v->log_view, v->chosen, &v->roster);
 }
 
 /* Such a peer refuses to vote for an era that continues ours. */
@@ -82,7 +80,7 @@ static bool needs_peer_of_later_era(const struct vsr *v)
 bool vsr_stands_against(const struct vsr *v, const struct wire_frame *f, bool era_lost)
 {
     if (!vsr_has_memory(v) || f->type != WIRE_ROSTER || f->log_view.era <= v->log_view.era ||
-        prevails_over(v, f, v->log_view, v->chosen, &v->roster))
+        prevails_over(f, v->log_view, v->chosen, &v->roster))
         return false;
     /* The other voters may only be slow to boot, so silence is no reason to give way. */
     if (replica_in(v->seats, v->shared->replicas.self))
@@ -112,7 +110,6 @@ bool vsr_voids_our_vote(const struct vsr *v, uint32_t from, const struct wire_fr
 
 bool vsr_voids_vote_of(const struct vsr *v, const struct vsr_peer *p)
 {
-    /* A peer of release 0.3.0 keeps its vote, so we must not wait for it to return. */
-    return v->shared->compares_choices && vsr_is_member(v) && !vsr_promised(v) && !p->named &&
+    return vsr_is_member(v) && !vsr_promised(v) && !p->named &&
            overtakes_vote(v->log_view, p->view, p->log_view);
 }

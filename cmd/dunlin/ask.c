@@ -70,18 +70,12 @@ static void on_status(void *ctx, const struct client_http_result *r)
     size_t len = strlen(a->why);
     if (r->e != DUN_OK) {
         (void)snprintf(a->why + len, sizeof a->why - len, "%s%s", len > 0 ? "; " : "", r->why);
-    } else if (r->status != 200 || !is_object(r) ||
+    } else if (r->status != 200 || !is_object(r) || field(r->body, "health").len == 0 ||
                !dun_slice_starts(field(r->body, "voters"), "[")) {
         a->client_port |= strcmp(r->url, a->url) == 0;
         (void)snprintf(a->why + len, sizeof a->why - len,
                        "%s%.150s: no /status there (HTTP %d); give the admin address of a peer",
                        len > 0 ? "; " : "", r->url, r->status);
-    } else if (field(r->body, "health").len == 0) {
-        a->too_old = true;
-        (void)snprintf(a->why, sizeof a->why,
-                       "%.150s runs a release that is too old for this tool; use the tool of that "
-                       "release, and see docs/run/upgrading.md",
-                       r->url);
     } else {
         a->answered = true;
         (void)snprintf(a->admin_url, sizeof a->admin_url, "%s", r->url);

@@ -10,7 +10,6 @@ struct ask {
     char url[CLIENT_URL_MAX + 1];       /* as the user gave it */
     char admin_url[CLIENT_URL_MAX + 1]; /* where /status answered */
     bool answered;                      /* /status did */
-    bool too_old;                       /* /status has no verdict, so it counts as unanswered */
     struct dun_buf status;              /* has a list of voters, and a verdict */
     struct facts facts;                 /* that status, taken apart */
     struct dun_buf readyz, info, usage;

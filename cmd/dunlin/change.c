@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "cluster/format.h"
 #include "cmd/dunlin/server_api.h"
 #include "transport/health/facts.h"
 
@@ -140,36 +139,10 @@ static int follow(struct run *r)
     return EXIT_FINE;
 }
 
-/* A peer reports the newest level that it knows, or none before 0.4.0, and upgrades only to that. */
-static bool is_older_upgrade(const struct run *r)
-{
-    return r->request->upgrade && field_u64(r->api.result, "format_level") < FORMAT_LEVEL_NEWEST;
-}
-
-/* This is no failure, because a script may complete one upgrade with the tool of the next. */
-static void warn_of_older_upgrade(const struct run *r)
-{
-    char knows[48] = "does not know it";
-    uint64_t level = field_u64(r->api.result, "format_level");
-    if (level != 0) (void)snprintf(knows, sizeof knows, "knows only level %" PRIu64, level);
-    (void)fflush(stdout);
-    (void)args_fail(EXIT_FINE,
-                    "%s: warning: the cluster is not at this release's format level %d: %s runs an "
-                    "older release, which %s. Restart all peers with this release, as "
-                    "docs/run/upgrading.md says, and repeat this command",
-                    r->api.command, FORMAT_LEVEL_NEWEST, r->api.http.url, knows);
-}
-
 static void print_plan(const struct run *r)
 {
     bool dry = r->request->dry_run;
-    if (is_older_upgrade(r))
-        printf("%s runs an earlier release than this tool, so this concerns only the upgrade to "
-               "that release. dunlin status shows what each peer runs.\n",
-               r->api.http.url);
-    if (is_done(r) && is_older_upgrade(r))
-        printf("That earlier upgrade is complete.\n");
-    else if (is_done(r) && r->request->upgrade)
+    if (is_done(r) && r->request->upgrade)
         printf("The cluster is upgraded already.\n");
     else if (is_done(r) && r->request->cancel)
         printf("No change is under way. The voters are %.*s.\n", TEXT(r->to));
@@ -222,9 +195,7 @@ static int carry_out(struct run *r)
     if (status != EXIT_FINE || r->api.s->json) return status;
     r->to.len = 0;
     facts_join(r->api.result, "voters", &r->to);
-    if (is_older_upgrade(r))
-        printf("That earlier upgrade is complete.\n");
-    else if (r->request->upgrade)
+    if (r->request->upgrade)
         printf("The cluster is upgraded.\n");
     else
         printf("The voters are %.*s.\n", TEXT(r->to));
@@ -239,7 +210,6 @@ int change_run(const struct change_request *request, const struct args_server *s
     status = carry_out(&r);
     if (s->json && r.api.reply.len > 0)
         printf("%.*s\n", (int)r.api.reply.len, (const char *)r.api.reply.data);
-    if (status == EXIT_FINE && is_older_upgrade(&r)) warn_of_older_upgrade(&r);
     server_api_deinit(&r.api);
     dun_buf_deinit(&r.body);
     dun_buf_deinit(&r.to);

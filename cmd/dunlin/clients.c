@@ -179,33 +179,18 @@ static void format_connections(struct dun_slice result, struct dun_buf *out)
     table_end(&t, out);
 }
 
-/* Release 0.4.0 ignores client_id in a request, so the tool selects too. */
 static int print_device(const struct args_server *s, struct dun_slice result, const char *client_id)
 {
-    struct dun_buf selected = {0}, scratch = {0};
-    struct json_obj o = json_obj_begin(&selected), list = json_obj_object(&o, "connections");
     struct json_iter it = field_members(result, "connections");
-    for (struct json_member m; json_next_member(&it, &m); scratch.len = 0) {
-        struct dun_slice id = field(field(m.value, "state"), "client_id");
-        if (id.len == 0 || json_get_string(id, &scratch, &id) != DUN_OK ||
-            !dun_slice_is(id, client_id))
-            continue;
-        json_obj_key_text(&list, m.key);
-        dun_buf_slice(&selected, m.value);
-    }
-    json_obj_end(&list);
-    json_obj_bool(&o, "partial", field_is_true(result, "partial"));
-    json_obj_end(&o);
-    int status = print_result(s, "connections", dun_buf_view(&selected), format_connections);
+    struct json_member first;
+    int status = print_result(s, "connections", result, format_connections);
     char word[DUN_SHELL_WORD_SIZE];
-    if (!list.any && !s->json)
+    if (!json_next_member(&it, &first) && !s->json)
         (void)args_fail(status,
                         "connections: found none; dunlin sessions list --client %s%s%s also "
                         "finds an absent device",
                         dun_text_shell_word(client_id, "ID", word), args_server_options(),
                         args_key_options());
-    dun_buf_deinit(&selected);
-    dun_buf_deinit(&scratch);
     return status;
 }
 

@@ -468,8 +468,6 @@ static struct ask *ask_until_current(const struct client_servers *servers, uint3
 static int report(struct ask *asks, uint32_t count, const struct args_server *s,
                   enum finding_level fail_on)
 {
-    for (const struct ask *a = asks; a < asks + count; a++)
-        if (a->too_old) return args_fail(EXIT_UNAVAILABLE, "status: %s", a->why);
     const struct ask *best = best_of(asks, count);
     bool whole = best != NULL && says_whole(best);
     ask_api(asks, count, best, s);

@@ -53,9 +53,8 @@ void usage_print_users(struct dun_slice usage)
         if (field_text(m.value, "user").len != 0)
             print_name("state: user ", user);
         else
-            printf("state: %s", user.len != 0
-                                    ? "the anonymous user"
-                                    : "what was published without MQTT or before format level 3");
+            printf("state: %s",
+                   user.len != 0 ? "the anonymous user" : "what was published without MQTT");
         printf(" takes %s%s\n", table_bytes(m.value, "bytes", size),
                field_is_true(m.value, "refused") ? ", and may not grow" : "");
     }

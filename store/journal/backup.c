@@ -41,8 +41,7 @@ void backup_write(struct backup_stream *s, struct backup_item item, struct dun_b
 {
     DUN_ASSERT(item.bytes.len <= BACKUP_CHUNK_BYTES);
     if (item.type == BACKUP_START) {
-        uint32_t version = item.summary.format >= FORMAT_AS_VERSION ? item.summary.format : 1;
-        dun_buf_printf(out, "%.*s%u\n", VERSION_AT, first_line, version);
+        dun_buf_printf(out, "%.*s%d\n", VERSION_AT, first_line, JOURNAL_FORMAT);
         return;
     }
     size_t start = journal_record_begin(out, records[item.type]);
@@ -50,7 +49,7 @@ void backup_write(struct backup_stream *s, struct backup_item item, struct dun_b
         write_summary(&item.summary, out);
     else if (item.type != BACKUP_DONE)
         mp_write_bytes(out, item.bytes);
-    journal_record_end(out, start, 1, &s->chain);
+    journal_record_end(out, start, OLD_FORMAT_WITH_SIPHASH, &s->chain);
 }
 
 static dun_err read_start(struct dun_slice bytes)
@@ -59,7 +58,8 @@ static dun_err read_start(struct dun_slice bytes)
     if (known != 0 && memcmp(bytes.data, first_line, known) != 0) return DUN_E_UNKNOWN;
     if (bytes.len < LINE_BYTES) return DUN_E_MORE;
     int version = bytes.data[VERSION_AT] - '0';
-    bool is_known = version == 1 || (version >= FORMAT_AS_VERSION && version <= JOURNAL_FORMAT);
+    bool is_known = version == OLD_BACKUP_VERSION ||
+                    (version >= FORMAT_AS_VERSION && version <= JOURNAL_FORMAT);
     return is_known && bytes.data[VERSION_AT + 1] == '\n' ? DUN_OK : DUN_E_VERSION;
 }
 

@@ -15,11 +15,10 @@ struct backup_summary {
     uint64_t wall_ms; /* when the backup was taken; 0: it has no summary */
     struct dun_id cluster;
     uint64_t messages, groups; /* as in struct journal_report */
-    uint32_t format;           /* likewise; only a writer sets it */
 };
 
-/* A stream is START, then for each file FILE and its BYTES, then DONE. From release 0.4.0 on, a
- * SUMMARY follows the head. Earlier releases take it for more bytes of that file, which no peer reads. */
+/* A stream is START, then for each file FILE and its BYTES, then DONE. A SUMMARY follows
+ * the head, except in some old backups. */
 struct backup_item {
     enum backup_item_type type;
     struct dun_slice bytes; /* FILE: its name; BYTES: up to BACKUP_CHUNK_BYTES. Borrowed */

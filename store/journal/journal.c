@@ -75,29 +75,6 @@ void journal_set_cluster(struct journal *j, struct dun_id cluster)
     j->cluster = cluster;
 }
 
-bool journal_cluster_is_synced(const struct journal *j)
-{
-    return dun_id_equal(j->cluster, j->synced_cluster);
-}
-
-void journal_allow_format(struct journal *j, uint32_t format, bool at_once)
-{
-    DUN_ASSERT(format <= JOURNAL_FORMAT);
-    uint32_t before = journal_format(j);
-    if (format > j->allowed_format) j->allowed_format = format;
-    j->log_due |= at_once && journal_format(j) != before;
-}
-
-uint32_t journal_next_format(const struct journal *j)
-{
-    return journal_format(j);
-}
-
-uint32_t journal_synced_format(const struct journal *j)
-{
-    return j->synced_format;
-}
-
 struct journal_found journal_found(const struct journal *j, uint32_t group)
 {
     const struct journal_group *g = &j->groups[group];

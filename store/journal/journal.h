@@ -113,16 +113,10 @@ dun_err journal_peek(const struct journal_config *c, uint32_t group_count,
 void journal_destroy(struct journal *j); /* before the store; NULL is fine */
 struct dun_id journal_id(const struct journal *j);
 
-/* The cluster's id; none: the files are of format 1. */
+/* The cluster's id; none: it has none yet. */
 struct dun_id journal_cluster(const struct journal *j);
 /* It is written with the next batch, and so no later than any group's state of that cluster. */
 void journal_set_cluster(struct journal *j, struct dun_id cluster);
-bool journal_cluster_is_synced(const struct journal *j);
-/* From the next batch on, files with a cluster id have this format. A lower one changes nothing.
- * With @at_once, a higher one makes a batch due. */
-void journal_allow_format(struct journal *j, uint32_t format, bool at_once);
-uint32_t journal_next_format(const struct journal *j);   /* of the next batch */
-uint32_t journal_synced_format(const struct journal *j); /* of the last batch that was synced */
 
 struct journal_entry {
     uint64_t time_ms;
@@ -187,9 +181,8 @@ enum journal_io_type {
     JOURNAL_IO_SET_ASIDE
 };
 
-/* With these reasons, the files are set aside as a precaution, and the batch goes on if that fails. */
+/* With this reason, the files are set aside as a precaution, and the batch goes on if that fails. */
 #define JOURNAL_ASIDE_SETTINGS "settings"
-#define JOURNAL_ASIDE_UNSURE "unsure" /* see shrink_loss.unsure */
 
 struct journal_io {
     enum journal_io_type type;

@@ -30,7 +30,7 @@ static void write_ops(struct journal *j, uint32_t group, struct dun_buf *b)
             mp_write_uint(b, e.time_ms);
             mp_write_bytes(b, journal_persistable(e.op, &blank));
         }
-        journal_record_end(b, start, journal_format(j), &j->chain);
+        journal_record_end(b, start, JOURNAL_FORMAT, &j->chain);
     } while (g->logged_head < g->tail.head);
     dun_buf_deinit(&blank);
 }
@@ -41,7 +41,7 @@ static void write_numbers(struct journal *j, struct dun_buf *b, enum journal_rec
     size_t start = journal_record_begin(b, type);
     for (size_t i = 0; i < 4; i++)
         mp_write_uint(b, numbers[i]);
-    journal_record_end(b, start, journal_format(j), &j->chain);
+    journal_record_end(b, start, JOURNAL_FORMAT, &j->chain);
 }
 
 static void write_commit(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
@@ -83,7 +83,7 @@ static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, ui
         mp_write_uint(b, group);
         mp_write_bytes(b, dun_buf_view(&g->state));
         journal_cluster_write(b, j->cluster);
-        journal_record_end(b, start, journal_format(j), &j->chain);
+        journal_record_end(b, start, JOURNAL_FORMAT, &j->chain);
     }
     write_commit(j, group, b, wall_ms);
     g->base_due = g->cut_due = g->state_due = false;
@@ -99,7 +99,7 @@ static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, ui
 static bool concerns_all(const struct journal *j)
 {
     return j->starting || j->stopping || j->logged_expired != j->config.store->expired ||
-           j->logged_format != journal_format(j) || !dun_id_equal(j->logged_cluster, j->cluster);
+           !dun_id_equal(j->logged_cluster, j->cluster);
 }
 
 static void select_groups(const struct journal *j, bool all, uint64_t groups[DUN_GROUPS_MAX / 64])
@@ -135,8 +135,7 @@ static void begin_segment(struct journal *j, struct dun_buf *b, uint64_t wall_ms
     cut_zeros(j);
     journal_add_segment(j, (struct journal_segment){0, wall_ms});
     uint64_t number = journal_last_segment(j);
-    struct journal_header h = {journal_format(j), JOURNAL_SEGMENT, j->id, number,
-                               wall_ms,           j->chain};
+    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_SEGMENT, j->id, number, wall_ms, j->chain};
     j->chain = journal_header_write(b, &h);
     journal_add_io(j, JOURNAL_IO_CREATE, journal_segment_file(number), 0, NULL);
     j->roll = false;
@@ -163,11 +162,11 @@ static bool changes_names(const struct journal_batch *b)
     return false;
 }
 
-/* Returns journal_io.zeros_to for a write that ends at @end. Format 1 allows no zeros, a first batch
+/* Returns journal_io.zeros_to for a write that ends at @end. A first batch
  * is recognised by its length (journal_scan.c), and a stop leaves nothing but records. */
 static uint64_t end_of_block(const struct journal *j, uint64_t end)
 {
-    if (j->starting || j->stopping || journal_format(j) == 1) return 0;
+    if (j->starting || j->stopping) return 0;
     uint64_t block = j->config.block_bytes;
     return (end + block - 1) / block * block;
 }
@@ -205,11 +204,10 @@ static void write_log(struct journal *j, uint64_t wall_ms)
                               j->first_segment, j->group_count, "",
                               j->cluster};
     j->logged_cluster = j->cluster;
-    j->logged_format = journal_format(j);
     memcpy(end.name, j->config.name, strlen(j->config.name));
     size_t start = journal_record_begin(&b, JOURNAL_END);
     journal_end_write(&b, &end);
-    journal_record_end(&b, start, journal_format(j), &j->chain);
+    journal_record_end(&b, start, JOURNAL_FORMAT, &j->chain);
 
     struct journal_segment *s = &j->segments[j->segment_count - 1];
     struct journal_file file = journal_segment_file(journal_last_segment(j));
@@ -227,14 +225,14 @@ static void write_log(struct journal *j, uint64_t wall_ms)
 
 static void write_slot(const struct journal *j, struct dun_buf *b, uint64_t wall_ms)
 {
-    struct journal_header h = {journal_format(j), JOURNAL_HEAD, j->id, j->last_batch, wall_ms, 0};
+    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_HEAD, j->id, j->last_batch, wall_ms, 0};
     uint64_t chain = journal_header_write(b, &h);
     size_t start = journal_record_begin(b, JOURNAL_PROMISE);
     mp_write_uint(b, j->first_segment);
     mp_write_uint(b, journal_last_segment(j));
     mp_write_uint(b, j->segments[j->segment_count - 1].bytes);
     mp_write_uint(b, j->chain);
-    journal_record_end(b, start, journal_format(j), &chain);
+    journal_record_end(b, start, JOURNAL_FORMAT, &chain);
 }
 
 static void write_head(struct journal *j, uint64_t wall_ms)
@@ -433,8 +431,6 @@ static void note_logged(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_G
     j->batch_ms -= (j->batch_ms + 3) / 4;
     if (took_ms > j->batch_ms) j->batch_ms = took_ms;
     j->complete = j->complete_in_flight;
-    j->synced_cluster = j->logged_cluster;
-    j->synced_format = j->logged_format;
     move_files(&j->removable, &j->garbage_in_flight);
     if (j->spare == JOURNAL_SPARE_IN_FLIGHT) j->spare = JOURNAL_SPARE_NONE;
     j->starting = false;

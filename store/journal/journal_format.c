@@ -15,8 +15,6 @@
 
 static const char magic[8] = {'D', 'U', 'N', 'L', 'I', 'N', 'D', 'B'};
 
-enum { HEADER_FORMAT = 1 }; /* every release must be able to check a header */
-
 _Static_assert(JOURNAL_CHECKSUM_SIZE == crypto_shorthash_BYTES, "one word");
 
 static void put_le(uint8_t *to, uint64_t value, size_t size)
@@ -43,7 +41,7 @@ static void add_le(struct dun_buf *b, uint64_t value, size_t size)
 /* The previous checksum is the key, so a record is valid only in its place. */
 static uint64_t checksum(uint32_t format, const uint8_t *data, size_t len, uint64_t previous)
 {
-    if (format != 1) return XXH3_64bits_withSeed(data, len, previous);
+    if (format != OLD_FORMAT_WITH_SIPHASH) return XXH3_64bits_withSeed(data, len, previous);
     uint8_t key[crypto_shorthash_KEYBYTES] = {0}, hash[crypto_shorthash_BYTES];
     put_le(key, previous, 8);
     crypto_shorthash(hash, data, len, key);
@@ -91,7 +89,7 @@ uint64_t journal_header_write(struct dun_buf *b, const struct journal_header *h)
     add_le(b, h->number, 8);
     add_le(b, h->wall_ms, 8);
     add_le(b, h->previous, 8);
-    uint64_t sum = checksum(HEADER_FORMAT, b->data + start, b->len - start, 0);
+    uint64_t sum = checksum(OLD_FORMAT_WITH_SIPHASH, b->data + start, b->len - start, 0);
     add_le(b, sum, JOURNAL_CHECKSUM_SIZE);
     DUN_ASSERT(b->len - start == JOURNAL_HEADER_SIZE);
     return sum;
@@ -103,7 +101,7 @@ dun_err journal_header_read(struct dun_slice bytes, struct journal_header *out, 
     const uint8_t *p = bytes.data;
     if (bytes.len < JOURNAL_HEADER_SIZE || memcmp(p, magic, sizeof magic) != 0)
         return DUN_E_MALFORMED;
-    uint64_t sum = checksum(HEADER_FORMAT, p, SUMMED, 0), kind = get_le(p + 12, 4);
+    uint64_t sum = checksum(OLD_FORMAT_WITH_SIPHASH, p, SUMMED, 0), kind = get_le(p + 12, 4);
     if (sum != get_le(p + SUMMED, JOURNAL_CHECKSUM_SIZE)) return DUN_E_MALFORMED;
     out->format = (uint32_t)get_le(p + 8, 4);
     if (out->format > JOURNAL_FORMAT) return DUN_E_VERSION;
@@ -148,7 +146,7 @@ bool journal_record_open(struct dun_slice bytes, uint64_t *chain, struct mp_read
     uint64_t sum = get_le(bytes.data + summed, JOURNAL_CHECKSUM_SIZE);
     /* An upgrade may come in the middle of a file, and damage may have taken its header. */
     if (sum != checksum(JOURNAL_FORMAT, bytes.data, summed, *chain) &&
-        sum != checksum(1, bytes.data, summed, *chain))
+        sum != checksum(OLD_FORMAT_WITH_SIPHASH, bytes.data, summed, *chain))
         return false;
     *chain = sum;
     *body = mp_reader(dun_slice(bytes.data + JOURNAL_LENGTH_SIZE, summed - JOURNAL_LENGTH_SIZE));

@@ -8,10 +8,10 @@
 #include "base/id.h"
 #include "base/limits.h"
 #include "base/mp.h"
+#include "store/old_formats.h"
 
 enum {
-    JOURNAL_FORMAT = 4,         /* the newest */
-    JOURNAL_FORMAT_WITH_ID = 2, /* the first that holds a cluster id */
+    JOURNAL_FORMAT = 4, /* the newest */
     JOURNAL_HEADER_SIZE = 64,
     JOURNAL_LENGTH_SIZE = 4,   /* before a record's body */
     JOURNAL_CHECKSUM_SIZE = 8, /* after it */

@@ -100,7 +100,8 @@ static dun_err skip_hole(struct pass *p, uint64_t segment)
     next = walk_back(bytes, next);
     uint64_t chain = journal_stored_checksum(bytes.data + next);
     struct journal_hole hole = unknown_hole();
-    for (uint32_t format = 1; format <= JOURNAL_FORMAT_WITH_ID && c->offset != 0; format++) {
+    for (uint32_t format = OLD_FORMAT_WITH_SIPHASH; format <= OLD_FORMAT_WITH_ID && c->offset != 0;
+         format++) {
         if (!is_one_record(bytes, format, c->chain, &next, &chain)) continue;
         hole.size = JOURNAL_HOLE_RECORD;
         break;

@@ -77,9 +77,7 @@ struct journal {
     struct journal_config config;
     uint32_t group_count;
     struct dun_id id;
-    struct dun_id cluster, logged_cluster, synced_cluster;
-    uint32_t allowed_format; /* see journal_allow_format() */
-    uint32_t logged_format, synced_format;
+    struct dun_id cluster, logged_cluster;
     bool seed;
     struct journal_group *groups;
     /* A bit for each group that the next write of the log visits, and that the last one visited. */
@@ -177,14 +175,6 @@ static inline struct journal_file journal_snapshot_file(uint32_t group, uint64_t
 static inline struct journal_file journal_segment_file(uint64_t number)
 {
     return (struct journal_file){.kind = JOURNAL_SEGMENT, .number = number};
-}
-
-/* Files without a cluster id stay in format 1, so that the release which wrote them still opens
- * them after a start of this one by mistake. */
-static inline uint32_t journal_format(const struct journal *j)
-{
-    if (dun_id_is_none(j->cluster)) return 1;
-    return j->allowed_format > JOURNAL_FORMAT_WITH_ID ? j->allowed_format : JOURNAL_FORMAT_WITH_ID;
 }
 
 static inline uint64_t journal_last_segment(const struct journal *j)

@@ -80,9 +80,8 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
 {
     report->verdict = verdict_of(&j->config, s);
     report->restored = j->config.restored;
-    if (!dun_id_is_none(s->last.end.cluster) && report->format < JOURNAL_FORMAT_WITH_ID)
-        report->format = JOURNAL_FORMAT_WITH_ID;
-    if (!j->config.discard) j->allowed_format = report->format;
+    if (!dun_id_is_none(s->last.end.cluster) && report->format < OLD_FORMAT_WITH_ID)
+        report->format = OLD_FORMAT_WITH_ID;
     report->segments = j->segment_count;
     report->log_bytes = j->log_bytes;
     j->repairing = s->damaged;
@@ -228,8 +227,9 @@ dun_err journal_open(struct journal **out, const struct journal_config *c,
         report->verdict == JOURNAL_DAMAGED)
         return e;
     report->loss = find_loss(*out, reader);
-    if (report->loss.before != 0)
-        (*out)->aside_reason = report->loss.unsure ? JOURNAL_ASIDE_UNSURE : JOURNAL_ASIDE_SETTINGS;
+    /* A backup has no settings, and holds what a restore discards. */
+    if (report->loss.unsure && c->restored) report->loss = (struct shrink_loss){};
+    if (report->loss.before != 0) (*out)->aside_reason = JOURNAL_ASIDE_SETTINGS;
     return DUN_OK;
 }
 

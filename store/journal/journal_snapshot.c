@@ -68,8 +68,8 @@ static void begin(struct journal_writer *w, uint32_t group, uint64_t wall_ms)
 static void create_file(struct journal_writer *w)
 {
     const struct journal *j = w->journal;
-    struct journal_header h = {journal_format(j), JOURNAL_SNAPSHOT, j->id,
-                               w->made.number,    w->begun_wall_ms, 0};
+    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_SNAPSHOT, j->id,
+                               w->made.number, w->begun_wall_ms, 0};
     struct dun_buf b = {0};
     add_io(w, JOURNAL_IO_CREATE);
     dun_blob_begin(&b, JOURNAL_HEADER_SIZE);
@@ -100,7 +100,7 @@ static void finish(struct journal_writer *w)
     mp_write_uint(&b, w->group);
     mp_write_bytes(&b, dun_buf_view(&g->state));
     journal_cluster_write(&b, j->cluster);
-    journal_record_end(&b, start, journal_format(w->journal), &w->made.checksum);
+    journal_record_end(&b, start, JOURNAL_FORMAT, &w->made.checksum);
     append(w, &b);
     if (RULE(SYNC_BEFORE_RENAME)) add_io(w, JOURNAL_IO_SYNC);
     if (!j->repairing) add_io(w, JOURNAL_IO_RENAME);
@@ -130,7 +130,7 @@ static uint64_t write_chunk(struct journal_writer *w)
     dun_blob_begin(&b, chunk->len + JOURNAL_HEADER_SIZE);
     size_t start = journal_record_begin(&b, JOURNAL_CHUNK);
     mp_write_bytes(&b, dun_blob_slice(chunk));
-    journal_record_end(&b, start, journal_format(w->journal), &w->made.checksum);
+    journal_record_end(&b, start, JOURNAL_FORMAT, &w->made.checksum);
     dun_blob_unref(chunk);
     append(w, &b);
     if (store_stream_out_ended(w->stream)) {

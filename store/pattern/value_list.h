@@ -34,8 +34,8 @@ struct log_page value_list_read_feed(const struct log_source *feed, const struct
                                      uint32_t *visits);
 void value_list_release(struct log_page *page);
 
-/* An edge asks its voter for a list with a read of list->text. The range of that read is empty, so a voter
- * of release 0.3.0 sends no message. A page that is a list has this position.seq, which no log reaches. */
+/* An edge asks its voter for a list with a read of list->text.
+ * A page that is a list has this position.seq, which no log reaches. */
 #define VALUE_LIST_SEQ ((uint64_t)1 << 63)
 
 struct log_range value_list_to_range(const struct value_list *list);

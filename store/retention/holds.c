@@ -88,14 +88,13 @@ struct store_place store_place_add(struct store_group *g, struct dun_slice name,
 bool store_holds_are_needed(const struct store *s, const struct store_group *g)
 {
     bool fills = store_counted(s) > s->max_memory - s->max_memory / 4;
-    return s->new_formats && (g->holds.since_ms != 0 ||
-                              g->parked.count + (fills ? g->channels.count : 0) >= PARKED_SAFE / 2);
+    return g->holds.since_ms != 0 ||
+           g->parked.count + (fills ? g->channels.count : 0) >= PARKED_SAFE / 2;
 }
 
-uint32_t store_holds_allow(const struct store *s, const struct store_group *g, uint64_t now_ms)
+uint32_t store_holds_allow(const struct store_group *g, uint64_t now_ms)
 {
-    if (!s->new_formats || (g->holds.since_ms != 0 && now_ms >= g->holds.since_ms + ASK_MS))
-        return UINT32_MAX;
+    if (g->holds.since_ms != 0 && now_ms >= g->holds.since_ms + ASK_MS) return UINT32_MAX;
     return g->parked.count < PARKED_SAFE ? PARKED_SAFE - g->parked.count : 0;
 }
 

@@ -45,7 +45,7 @@ uint64_t store_ask_hold(const struct store *s, uint32_t group, struct dun_slice 
 void store_holds_deinit(struct store_holds *h);
 bool store_holds_are_needed(const struct store *s, const struct store_group *g);
 /* How many channels of @g may be parked, without forgetting any before the peers have had time to ask. */
-uint32_t store_holds_allow(const struct store *s, const struct store_group *g, uint64_t now_ms);
+uint32_t store_holds_allow(const struct store_group *g, uint64_t now_ms);
 /* The rest of store_ask_hold(). @c is the channel if it is live, and otherwise NULL. */
 uint64_t store_holds_ask(const struct store *s, const struct store_group *g,
                          struct dun_slice channel, const struct store_channel *c,

@@ -67,7 +67,7 @@ void store_idle_begin(struct store_idle *pass, const struct store *s, uint32_t g
                                 .now_ms = now_ms,
                                 .alone = true,
                                 .key_window_ms = s->key_window_ms,
-                                .parks_left = store_holds_allow(s, g, now_ms)};
+                                .parks_left = store_holds_allow(g, now_ms)};
     for (uint32_t ns = 0; ns < s->namespace_count; ns++)
         pass->horizons[ns] = horizon_of(s, g, ns, now_ms, whole);
     /* Until the sweep is over, these may include channels of a namespace that a reload has added. */

@@ -16,7 +16,7 @@ struct store_refill {
     uint32_t group;
     uint64_t epoch_floor;
     uint32_t number; /* from backlogs_begin_refill() */
-    bool copies_owed, wanted[STORE_NAMESPACES_MAX];
+    bool wanted[STORE_NAMESPACES_MAX];
     struct store_walk
         walk; /* the receiver's is at the newest message that is older than those read */
 };
@@ -24,7 +24,7 @@ struct store_refill {
 struct store_holding store_holding(const struct store *s, uint32_t group, uint32_t ns)
 {
     const struct store_share_use *u = &s->groups[group].shares[ns].use;
-    uint64_t messages = u->messages + (s->copies_owed ? u->owed.messages : 0);
+    uint64_t messages = u->messages + u->owed.messages;
     return (struct store_holding){s->groups[group].op, u->channels, messages, u->bytes};
 }
 
@@ -59,10 +59,8 @@ struct store_refill *store_refill_create(struct store *s, uint32_t group,
     *r = (struct store_refill){.store = s,
                                .group = group,
                                .epoch_floor = s->groups[group].epoch_floor,
-                               .number = backlogs_begin_refill(s->groups[group].backlogs),
-                               .copies_owed = s->copies_owed};
-    store_walk_begin(&r->walk, &s->groups[group], s->namespace_count,
-                     r->copies_owed && RULE(REFILL_HAS_OWED));
+                               .number = backlogs_begin_refill(s->groups[group].backlogs)};
+    store_walk_begin(&r->walk, &s->groups[group], s->namespace_count, RULE(REFILL_HAS_OWED));
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
         r->wanted[ns] = wanted[ns];
         if (wanted[ns]) continue;
@@ -97,7 +95,7 @@ bool store_refill_write(struct store_refill *r, struct dun_buf *page)
         if (page->len >= end) return true;
     }
     size_t len = page->len;
-    if (r->copies_owed) backlogs_write_lacks(&r->walk, same_page, page);
+    backlogs_write_lacks(&r->walk, same_page, page);
     /* Without these records, the receiver at worst tells of a gap that it has filled. */
     if (page->len > end + DUN_OP_MAX / 2) page->len = len;
     return false;

@@ -35,13 +35,11 @@ static const struct session_record *end_connections(const struct session_owner *
                                                     const struct sessions_judge *j,
                                                     struct dun_buf *commands)
 {
-    struct session_entry end = {
-        .type = SESSION_DETACH, .flags = SESSION_WITH_WILL, .sent_to = UINT64_MAX};
-    if (j->silence_ms != NULL) {
-        end.type = SESSION_LEAVE;
-        end.reason = SESSION_END_PEER_DIED;
-        end.ago_ms = j->silence_ms(j->ctx, o->peer, o->boot);
-    }
+    struct session_entry end = {.type = SESSION_LEAVE,
+                                .flags = SESSION_WITH_WILL,
+                                .sent_to = UINT64_MAX,
+                                .reason = SESSION_END_PEER_DIED,
+                                .ago_ms = j->silence_ms(j->ctx, o->peer, o->boot)};
     const struct session_record *last = NULL;
     size_t count = 0, bytes = 0;
     session_entry_write(commands,

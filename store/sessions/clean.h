@@ -17,7 +17,7 @@ struct sessions_judge {
     const void *ctx;
     uint64_t now_ms;   /* monotonic, and not 0 */
     uint64_t clock_ms; /* the time that the group's next operation would get */
-    /* Returns how long ago that boot last showed a sign of life. NULL: the cluster lacks FORMAT_WINDOWS. */
+    /* Returns how long ago that boot last showed a sign of life. */
     uint64_t (*silence_ms)(const void *ctx, const char *peer, uint64_t boot);
     bool has_all_voters;       /* it is in contact with each of them */
     const struct dun_log *log; /* may be NULL */

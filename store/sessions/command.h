@@ -48,9 +48,8 @@ enum session_entry_type {
     SESSION_UNRELEASED, /* before RESUMED */
     SESSION_RESUMED,    /* `conn` has got all of its session; `seq` is the tree's head */
     SESSION_LENT,
-    SESSION_RECALLED, /* the holder is to return the slot; with SAVE_SLOT, after its last acknowledgement */
-    SESSION_PRUNE, /* a command, from FORMAT_PRUNE on; see list.h */
-    /* The rest need FORMAT_WINDOWS. */
+    SESSION_RECALLED, /* the holder is to return the slot */
+    SESSION_PRUNE,    /* a command; see list.h */
     SESSION_SAVE_WINDOW, /* as SAVE; up to `sent_to`, only the messages in `window` are unacknowledged */
     SESSION_WINDOW,      /* a notice with what that has saved, right after its SUBSCRIBE */
     /* As SAVE_SLOT. The slot's messages up to `seq` were offered, and this member still has `window`. */
@@ -62,7 +61,7 @@ enum session_entry_type {
      * `ago_ms` is 0, the connection may have ended so long ago, and its will spares newer values. */
     SESSION_LEAVE,
     SESSION_ANNOUNCE, /* the operation's next ATTACH or REPLACE has events in the channel `filter` */
-    /* These need FORMAT_ROUTES; see route.h. In them, `client` is the name of a route. */
+    /* These are for routes; see route.h. In them, `client` is the name of a route. */
     SESSION_ROUTE_CLAIM, /* gives it to the fence's connection, if it is still at `conn` and the number `id` */
     SESSION_ROUTE_SAVE, /* has a running number; adds `id` losses, and saves `seq` or the positions in `window` */
     SESSION_ROUTE_DROP, /* removes it, with the same condition as a CLAIM */
@@ -94,8 +93,7 @@ enum session_flag {
     SESSION_RETURNS = 1 << 4,   /* SAVE_SLOT: its holder gives it back */
     SESSION_NEW_EPOCH = 1 << 5, /* RESUMED: messages may be lost since its last connection began */
     SESSION_IF_FREE = 1 << 6,   /* ATTACH: it takes over no connection; see (4) of apply.h */
-    SESSION_CANCELS_WILL =
-        1 << 7 /* ATTACH: a takeover drops the old will; it needs FORMAT_WINDOWS */
+    SESSION_CANCELS_WILL = 1 << 7 /* ATTACH: a takeover drops the old will */
 };
 
 /* The fields mean the same as those of state.h. */

@@ -2,6 +2,7 @@
 #ifndef DUN_STORE_SESSIONS_RUN_H
 #define DUN_STORE_SESSIONS_RUN_H
 
+#include "store/old_formats.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
 
@@ -22,10 +23,9 @@ struct session_run {
     size_t channel_len;
 };
 
-/* If not, a voter of release 0.4.0 may apply the operation too, and must get the same result. */
 static inline bool session_has_level_3(const struct session_run *run)
 {
-    return run->fence->limit.bytes_max != 0;
+    return !old_op_lacks_limit(run->fence->limit.bytes_max);
 }
 
 static inline bool session_may_grow(const struct session_run *run, struct dun_slice user,

@@ -44,7 +44,7 @@ static bool is_share_full(const struct session_run *run, const struct session_sh
 {
     uint32_t connected = 0;
     if (share == NULL || share->member_count < SESSION_MEMBERS_MAX) return false;
-    if (!session_has_level_3(run)) return true; /* release 0.4.0 counts the absent members too */
+    if (!session_has_level_3(run)) return true;
     DUN_LIST_EACH (sub, &share->members, const struct session_sub, in_share)
         if (sub->state->record->owner == NULL || ++connected == SESSION_MEMBERS_MAX) break;
     return connected == SESSION_MEMBERS_MAX;

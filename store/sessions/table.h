@@ -128,7 +128,7 @@ struct session_sink {
 
 void session_table_write(const struct session_table *t,
                          const struct session_sink *to); /* NULL is fine */
-/* These records follow the others. They need format level 3, and are not in the digest. NULL is fine. */
+/* These records follow the others. They are not in the digest. NULL is fine. */
 void session_table_write_ghosts(const struct session_table *t, const struct session_sink *to);
 /* @epoch is the tree's. Returns false if the record is malformed. */
 bool session_read(struct mp_reader *in, struct session_table *t, uint64_t epoch);

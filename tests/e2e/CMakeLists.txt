@@ -257,14 +257,13 @@ dun_e2e_test(metrics 200)
 dun_e2e_test(credentials 300)
 dun_e2e_test(outcomes 300 LOAD 2)
 dun_e2e_test(drain 900 LOAD 4 MEASURES FULL asan tsan)
-dun_e2e_test(values_mixed 900 LONG LOCK previous)
 dun_e2e_test(drain_mixed 900 LONG LOCK previous)
 dun_e2e_test(can_stop 300 FULL asan tsan)
-dun_e2e_test(verdict 900 MEASURES LOCK previous) # its full form runs release 0.3.0, and has to overload an edge
+dun_e2e_test(verdict 900 MEASURES) # its full form has to overload an edge
 dun_e2e_test(rolling_script 600 LOAD 2)
-dun_e2e_test(primaries 900 LOAD 2 LOCK previous)
-dun_e2e_test(mixed 1800 LOAD 4 LOCK previous) # builds the previous release and 0.3.0
-dun_e2e_test(upgrade_chain 1200 LOAD 4 LONG LOCK previous) # and all before it
+dun_e2e_test(primaries 900 LOAD 2)
+dun_e2e_test(mixed 1800 LOAD 4 LOCK previous) # builds the previous release
+dun_e2e_test(samples 900 LOAD 2 LOCK previous)
 
 # What these test is not C.
 dun_e2e_test(balancer 100)
@@ -326,7 +325,7 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_pattern_tools 600 LOAD 3 LONG)
   dun_e2e_test(kafka_pattern_sdks 600 LOAD 4 LONG)
   dun_e2e_test(kafka_react 400 LOAD 3 LONG)
-  dun_e2e_test(kafka_pattern_upgrade 900 LOAD 3 LONG LOCK previous)
+  dun_e2e_test(kafka_pattern_upgrade 900 LOAD 3 LONG)
   dun_e2e_test(kafka_upgrade 900 LOAD 3 LONG LOCK previous)
   dun_e2e_test(kafka_ipv6 400 LOAD 2 LONG)
   dun_e2e_test(kafka_topics 900 LOAD 3 FULL asan)

@@ -78,7 +78,6 @@ static void check_same(const struct store *a, const struct store *b)
 
 static void copy_again(struct store *from, struct store *to)
 {
-    store_allow_owed_records(from, true);
     bool accepted = copy(from, to, dun_slice("", 0));
     DUN_ASSERT(accepted);
     check_same(from, to);
@@ -153,7 +152,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct sessions_judge judge = {.is_alive = is_alive,
                                        .now_ms = now_ms,
                                        .clock_ms = now_ms,
-                                       .silence_ms = step % 2 == 0 ? NULL : silence_ms,
+                                       .silence_ms = silence_ms,
                                        .has_all_voters = true};
         if ((mode & CLEAN) != 0 && store_sessions_clean(a, 0, &judge, &op))
             apply(a, b, now_ms, &op);

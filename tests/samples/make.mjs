@@ -1,8 +1,9 @@
 // Makes the sample of the release whose programs are in DUN_BIN; see README.md.
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { checkStore, diskCluster } from '../e2e/lib/disk.mjs';
 import { dunlin } from '../e2e/lib/env.mjs';
 import { call } from '../e2e/lib/http.mjs';
@@ -61,4 +62,6 @@ story('a directory with each kind of message and MQTT state in a snapshot and in
   const [, version] = execFileSync(dunlin, ['--version'], { encoding: 'utf8' }).split(/\s/);
   const sample = fileURLToPath(new URL(`${version}.tar.gz`, import.meta.url));
   execFileSync('tar', ['-C', n1.dir, '--owner=0', '--group=0', '-czf', sample, '.']);
+  execFileSync(dunlin, ['store', 'backup', n1.dir, `${n1.dir}.backup`]);
+  writeFileSync(sample.replace('.tar.gz', '.backup.gz'), gzipSync(readFileSync(`${n1.dir}.backup`)));
 });

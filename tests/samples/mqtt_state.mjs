@@ -99,7 +99,7 @@ export async function expectMqttState(peer, name) {
 const OWED = Array.from({ length: 1100 }, (_, i) => `${i}`); // A topic's history keeps 1,000 messages.
 
 /**
- * Leaves a session and a share that are owed more messages than the history has. It needs format level 3.
+ * Leaves a session and a share that are owed more messages than the history has.
  * @param {Peer} peer
  * @param {string} name
  */

@@ -150,7 +150,6 @@ static dun_err verify(struct image *m, struct journal_report *report)
     m->summary.cluster = report->end.cluster;
     m->summary.messages = report->messages;
     m->summary.groups = report->groups;
-    m->summary.format = report->format;
     bool intact = report->verdict == JOURNAL_COMPLETE || report->verdict == JOURNAL_SHORT;
     return e != DUN_OK || intact ? e : DUN_E_MALFORMED;
 }

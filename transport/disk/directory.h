@@ -79,7 +79,6 @@ struct directory_aside {
     uint64_t count, spare_count; /* the first leaves out the spare sets */
     uint64_t bytes;              /* of both kinds */
     char oldest_spare[ASIDE_NAME_SIZE];
-    bool has_unsure; /* the other fields leave that set out (spare.h) */
 };
 struct directory_aside directory_aside(const struct directory *d);
 

@@ -90,10 +90,6 @@ static int sync_directory(struct directory *d)
 
 static int set_aside(struct directory *d, const char *reason, struct directory_outcome *outcome)
 {
-    if (strcmp(reason, JOURNAL_ASIDE_UNSURE) == 0) {
-        (void)spare_create(d->fd, false, NULL);
-        return 0;
-    }
     if (strcmp(reason, JOURNAL_ASIDE_SETTINGS) != 0)
         return aside_create(d->fd, reason, outcome->aside);
     /* Only a start has the time to copy. A running peer would count as hung. */
@@ -140,10 +136,10 @@ static bool give_up_reserve(struct directory *d)
 bool directory_give_up_spare(struct directory *d, struct directory_outcome *outcome)
 {
     pthread_mutex_lock(&d->spare_lock);
-    bool unsure = spare_has_unsure(d->fd), gone = spare_make_room(d->fd);
+    bool gone = spare_make_room(d->fd);
     if (gone) atomic_store(&d->gave_up_spare, true);
     pthread_mutex_unlock(&d->spare_lock);
-    if (gone && !unsure) outcome->spare_error = ENOSPC;
+    if (gone) outcome->spare_error = ENOSPC;
     return gone;
 }
 
@@ -293,7 +289,7 @@ static void count_aside(void *arg, const struct aside *set)
 
 struct directory_aside directory_aside(const struct directory *d)
 {
-    struct directory_aside all = {.has_unsure = spare_has_unsure(d->fd)};
+    struct directory_aside all = {};
     (void)aside_list(d->fd, count_aside, &all); /* a disk that fails shows in the next write */
     return all;
 }

@@ -1,6 +1,7 @@
 /* transport/disk/lock_file.h: the file "lock" of a data directory, which keeps out other hosts.
  * Why a file: NFS passes the lock of a file on to its server, but that of a directory holds only on
- * one host. The directory is locked as well (directory.c), because earlier releases know only that.
+ * one host. The directory is locked as well (directory.c), which holds where the file
+ * cannot be made.
  * (1) The file is empty, and only its lock has a meaning. So it is never stale, and never synced.
  * (2) A reader creates nothing. If there is no file, no writer holds it. */
 #ifndef DUN_TRANSPORT_DISK_LOCK_FILE_H

@@ -7,13 +7,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 enum { FREE_PART = 8 /* of a small file system */ };
 
-static const char unsure[] = SPARE_UNSURE;
 static const char settings[] = FILES_SETTINGS, new_settings[] = FILES_SETTINGS ".new";
 
 bool spare_lacks_room(int dir)
@@ -23,46 +21,20 @@ bool spare_lacks_room(int dir)
            (uint64_t)s.f_bavail * s.f_frsize < DUN_DISK_EXTRA_BYTES;
 }
 
-int spare_create(int dir, bool may_copy, char *name)
+int spare_create(int dir, bool may_copy, char name[ASIDE_NAME_SIZE])
 {
     if (spare_lacks_room(dir)) {
         errno = ENOSPC;
         return -1;
     }
-    if (name == NULL && spare_has_unsure(dir)) return 0;
     if (aside_collect(dir, may_copy) != 0) return -1;
-    if (name != NULL) return aside_finish(dir, ASIDE_UNFINISHED, JOURNAL_ASIDE_SETTINGS, name);
-    return renameat(dir, ASIDE_UNFINISHED, dir, unsure) == 0 ? fsync(dir) : -1;
+    return aside_finish(dir, ASIDE_UNFINISHED, JOURNAL_ASIDE_SETTINGS, name);
 }
 
 bool spare_is_set(const char *name)
 {
     const char *dash = strrchr(name, '-');
     return dash != NULL && strcmp(dash + 1, JOURNAL_ASIDE_SETTINGS) == 0;
-}
-
-bool spare_has_unsure(int dir)
-{
-    return faccessat(dir, unsure, F_OK, 0) == 0;
-}
-
-int spare_confirm_unsure(int dir, char name[ASIDE_NAME_SIZE])
-{
-    return aside_finish(dir, unsure, JOURNAL_ASIDE_SETTINGS, name);
-}
-
-static bool remove_unsure(int dir)
-{
-    return files_remove_folder(dir, unsure) == 0 && fsync(dir) == 0;
-}
-
-bool spare_expire_unsure(int dir, time_t now, uint64_t room_bytes)
-{
-    struct stat set;
-    struct statvfs s;
-    if (fstatat(dir, unsure, &set, 0) != 0) return false;
-    bool is_in_the_way = fstatvfs(dir, &s) == 0 && (uint64_t)s.f_bavail * s.f_frsize < room_bytes;
-    return (is_in_the_way || set.st_mtime < now - SPARE_KEEP_S) && remove_unsure(dir);
 }
 
 struct expiry {
@@ -94,7 +66,6 @@ static void note_newest(void *name, const struct aside *set)
 bool spare_make_room(int dir)
 {
     char newest[ASIDE_NAME_SIZE] = "";
-    if (remove_unsure(dir)) return true;
     (void)aside_list(dir, note_newest, newest);
     return aside_remove(dir, newest) == 0 || errno == ENOTEMPTY;
 }

@@ -65,9 +65,6 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                            "check that disk and its other load, or move store.dir to a faster one"},
     [FINDING_CPU_SHORT] = {"cpu_short", LEVEL_WARNING, "cpu", "A peer is short of processor time",
                            "raise its CPU limit, or take other work off its host"},
-    [FINDING_UPGRADE_NEEDED] = {"upgrade_needed", LEVEL_WARNING, "upgrade",
-                                "MQTT needs the upgrade",
-                                "run dunlin cluster upgrade once all peers have this release"},
     [FINDING_OWED_LOST] = {"owed_lost", LEVEL_WARNING, "backlog",
                            "MQTT sessions have lost messages",
                            "see `dunlin sessions usage`; remove abandoned sessions, or raise "
@@ -144,9 +141,6 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_OWED_EXPIRED] = {"owed_expired", LEVEL_NOTICE, "backlog", NULL,
                               "see `dunlin sessions usage`; remove abandoned sessions, or raise "
                               "history_ttl in MQTT's namespace"},
-    [FINDING_NOT_UPGRADED] =
-        {"not_upgraded", LEVEL_NOTICE, "upgrade", NULL,
-         "run dunlin cluster upgrade, once all peers have this release and you will not go back"},
 };
 
 void findings_deinit(struct findings *all)

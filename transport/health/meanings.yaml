@@ -68,11 +68,6 @@
   meaning: >-
     A thread of a peer has had [more work than processor time](../run/operations.md#when-a-peer-is-overloaded) for 10 s,
     or while the peer is not ready.
-- code: upgrade_needed
-  meaning: >-
-    MQTT is configured, but its clients cannot connect, or its exports and imports cannot run, until you run
-    [`dunlin cluster upgrade`](../run/upgrading.md).
-    Peers of an earlier release report this code for a namespace that needs the upgrade.
 - code: owed_lost
   meaning: >-
     For lack of memory, a voter has dropped messages that [MQTT sessions were
@@ -157,7 +152,3 @@
   meaning: >-
     Like `owed_lost`, but the messages had passed `history_ttl`. That may be
     intended, for devices that never return.
-- code: not_upgraded
-  meaning: >-
-    The cluster still uses the data formats of an earlier release, until you run [`dunlin cluster
-    upgrade`](../run/upgrading.md). Until then, a restart keeps only those messages for MQTT sessions that the history has.

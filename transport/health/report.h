@@ -9,12 +9,13 @@
 
 struct peer_report {
     struct dun_slice json, role, code, reason;
-    struct optional_bool ready, state_refuses;
+    struct optional_bool ready;
+    bool state_refuses;
     bool drained, spare_candidate, edge_required, credentials_differ, wants_together;
     bool file_differs, file_lacks_voters, reload_refused, renewal_failed, restart_needed;
     uint64_t clients, clients_moved, stop_reserved_s;
     int64_t voters_wanted, skew_ms, cpu_waiting_percent, state_percent, tree_channels;
-    struct optional_i64 history_kept_s, certificate_left_s;
+    struct optional_i64 history_kept_s;
     struct dun_slice two_clusters, skew_peer, cpu_short, tree;
     struct dun_slice missing, change; /* JSON objects; see report_missing() */
     struct {
@@ -43,7 +44,6 @@ struct peer_report {
     struct {
         struct dun_slice json;
         uint64_t sessions;
-        bool needs_upgrade;
     } mqtt;
     struct {
         struct dun_slice json;
@@ -54,7 +54,6 @@ struct peer_report {
     } owed;
     struct {
         struct dun_slice json, hash; /* report_routes() lists the entries */
-        bool needs_upgrade;
     } routes;
     struct {
         struct dun_slice json, dead_names;

@@ -17,8 +17,6 @@ enum {
     STATE_FULL_PERCENT = 90,
     TREE_FULL_CHANNELS = DUN_CHANNELS_PER_GROUP_MAX / 4 * 3,
     TREE_CROWDED_CHANNELS = DUN_CHANNELS_PER_GROUP_MAX / 8 * 7, /* as store_crowded() */
-    HOUR_S = 3600,
-    EXPIRING_S = 7 * 24 * HOUR_S,
     UNSERVED_S = 10, /* the first edge may take so long to start, and the last one to stop */
     MIB = 1 << 20
 };
@@ -258,14 +256,12 @@ static void judge_owed(const struct peer_facts *p, struct findings *all)
     }
 }
 
-/* Many small users can pass 100 % unrefused. Release 0.4.0 refuses all there, and does not say so. */
+/* Many small users can pass 100 % unrefused. */
 static const char *describe_refusals(const struct peer_facts *p, bool has_sessions)
 {
-    struct optional_bool refuses = p->report.state_refuses;
-    if (p->report.state_percent < 100 || (refuses.is_present && !refuses.value)) return "";
-    return has_sessions && refuses.is_present
-               ? ", so new ones are refused, at least those of the largest user"
-               : ", so new ones are refused";
+    if (!p->report.state_refuses) return "";
+    return has_sessions ? ", so new ones are refused, at least those of the largest user"
+                        : ", so new ones are refused";
 }
 
 static void judge_state(const struct peer_facts *p, struct findings *all)
@@ -299,19 +295,16 @@ static void judge_shortage(const struct peer_facts *p, struct findings *all)
     struct finding *found =
         facts_note(all, FINDING_HISTORY_SHORT, p, "memory is short at %.*s:", TEXT(p->name));
     if (found == NULL) return;
-    /* A peer of 0.3.0 names no namespace, because it evicts from all alike. */
-    if (p->report.history_short.json.len > 0) {
-        unsigned long long more = p->report.history_short.more;
-        append_namespace(&found->reason, p->report.history_short.namespace);
-        if (more > 0) dun_buf_printf(&found->reason, " (the worst of %llu)", more + 1);
-        dun_buf_byte(&found->reason, ',');
-        dun_buf_str(&found->remedy, "raise store.max_memory, or limit that namespace with "
-                                    "history_size, history_ttl or max_memory");
-        if (p->report.owed.json.len != 0)
-            dun_buf_str(
-                &found->remedy,
-                "; in MQTT's namespace, each of those also drops messages that wait for sessions");
-    }
+    unsigned long long more = p->report.history_short.more;
+    append_namespace(&found->reason, p->report.history_short.namespace);
+    if (more > 0) dun_buf_printf(&found->reason, " (the worst of %llu)", more + 1);
+    dun_buf_byte(&found->reason, ',');
+    dun_buf_str(&found->remedy, "raise store.max_memory, or limit that namespace with "
+                                "history_size, history_ttl or max_memory");
+    if (p->report.owed.json.len != 0)
+        dun_buf_str(
+            &found->remedy,
+            "; in MQTT's namespace, each of those also drops messages that wait for sessions");
     dun_buf_printf(&found->reason, " history is dropped after %lld s",
                    (long long)p->report.history_kept_s.value);
     /* If most voters are small, none is reported as keeping less. */
@@ -368,26 +361,10 @@ static void judge_tree(const struct peer_facts *p, struct findings *all)
                effect);
 }
 
-/* Peers of 0.3.0 report only the end of their own certificates, and not their lifetimes. */
-static void judge_certificate_end(const struct peer_facts *p, struct findings *all)
-{
-    int64_t left_s = p->report.certificate_left_s.value;
-    if (!p->report.certificate_left_s.is_present || left_s >= EXPIRING_S) return;
-    if (left_s <= 0)
-        facts_note(all, FINDING_CERTIFICATE_EXPIRED, p,
-                   "a certificate of %.*s has expired, so clients refuse to connect",
-                   TEXT(p->name));
-    else
-        facts_note(all, FINDING_CERTIFICATE_EXPIRING, p,
-                   "a certificate of %.*s expires within %d h", TEXT(p->name),
-                   (int)(left_s / HOUR_S + 1));
-}
-
 static void judge_certificate(const struct peer_facts *p, struct findings *all)
 {
     struct dun_slice state = p->report.certificate.state;
     struct dun_slice setting = p->report.certificate.setting;
-    if (state.len == 0) judge_certificate_end(p, all);
     bool early = dun_slice_is(state, "not_yet_valid");
     bool unusable = early || dun_slice_is(state, "expired");
     if (!unusable && !dun_slice_is(state, "expiring")) return;

@@ -54,10 +54,9 @@ static bool judge_joining(const struct facts *f, struct findings *all)
         struct finding *found =
             facts_note(all, FINDING_NOT_JOINED, self,
                        "this peer cannot join the others with the release that it runs");
-        dun_buf_str(&found->remedy,
-                    "restart no further peer; if this one is newer than the "
-                    "others, put the old package back, "
-                    "and upgrade one release at a time, as docs/run/upgrading.md says");
+        dun_buf_str(&found->remedy, "restart no further peer; if this one is newer than the "
+                                    "others, put 0.5.0 back, and run dunlin cluster upgrade first, "
+                                    "as docs/run/upgrading.md says");
     } else if (f->loading.len > 0) {
         struct finding *found = facts_note(all, FINDING_NOT_JOINED, self,
                                            "this peer has not read its data directory yet");
@@ -236,29 +235,6 @@ static bool judge_change(const struct facts *f, struct findings *all)
     return true;
 }
 
-/* A peer that has just started may not know the level yet. */
-static void judge_upgrade(const struct facts *f, struct findings *all)
-{
-    double level = field_number(f->cluster, "format_level");
-    if (level > 0 && level < field_number(f->cluster, "format_level_max"))
-        facts_note(all, FINDING_NOT_UPGRADED, NULL,
-                   "the cluster still uses the formats of an earlier release%s",
-                   f->count != 0 && f->peers->report.owed.json.len != 0
-                       ? ", so restarts can lose messages that wait for MQTT sessions, "
-                         "and mqtt.will_grace and mqtt.events_topic do nothing"
-                       : "");
-    const struct peer_facts *p = f->peers;
-    while (p < f->peers + f->count && !p->report.mqtt.needs_upgrade &&
-           !p->report.routes.needs_upgrade)
-        p++;
-    if (p < f->peers + f->count)
-        facts_note(
-            all, FINDING_UPGRADE_NEEDED, NULL, "%s until the cluster is upgraded",
-            p->report.mqtt.needs_upgrade
-                ? "MQTT is configured, but no MQTT client can connect"
-                : "routes are configured, but imports wait, and exports miss what is published");
-}
-
 void judge_voters(const struct facts *f, struct health *v)
 {
     struct findings *all = &v->findings;
@@ -272,7 +248,6 @@ void judge_voters(const struct facts *f, struct health *v)
     v->spare = find_spare(f);
     if (v->spare < 0) note_outage(f, all);
     if (judge_change(f, all) || v->spare < 0) return;
-    judge_upgrade(f, all);
     if (f->voter_count < 3)
         facts_note(all, FINDING_FEW_VOTERS, NULL, "the cluster has only %u voter%s", f->voter_count,
                    f->voter_count == 1 ? "" : "s");

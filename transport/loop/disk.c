@@ -22,8 +22,7 @@ enum {
     SLOW_MS = 1000, /* for one batch */
     SLOW_AVERAGE_MS = 500, /* as for the finding disk_slow */
     WARN_AGAIN_MS = 60000,
-    UNSURE_MS = 60000, /* for which a ready peer waits whether the others turn out to keep more */
-    HUNG_LOOKS = 150,  /* of disk_status(): 30 s in which this process ran */
+    HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
 };
 
 struct lane {
@@ -46,10 +45,8 @@ struct disk {
     struct dun_log_throttle slow_log;
     struct disk_watchdog *start_watchdog; /* NULL once the peer has started */
     const struct store *store;
-    struct dun_buf settings;  /* as the directory has them, or will after the chores */
-    bool settings_due;        /* the store may have others */
-    struct shrink_loss loss;  /* what this start has found */
-    uint64_t unsure_until_ms; /* 0: no unsure set waits to be judged */
+    struct dun_buf settings; /* as the directory has them, or will after the chores */
+    bool settings_due;       /* the store may have others */
 
     /* The core uses the directory too, at a start and a stop. Then the lanes have no batches, but the
      * log's thread still looks at it now and then. */
@@ -60,7 +57,7 @@ struct disk {
     uint64_t batches, batch_us; /* of the log's lane */
     struct directory_news news; /* that the journal does not know yet */
     struct directory_aside aside;
-    struct disk_chores chores; /* for the thread of the compaction */
+    struct dun_buf new_settings; /* for the chores, which the thread of the compaction does */
     bool chores_due, does_chores;
     uint64_t recent_us; /* a moving average of the batches */
 };
@@ -86,13 +83,13 @@ static void ask_for_chores(struct disk *d)
 /* The caller holds the lock, which is free meanwhile. */
 static void do_chores(struct disk *d)
 {
-    struct disk_chores chores = d->chores;
-    d->chores = (struct disk_chores){0};
-    if (chores.unsure == UNSURE_MAY_EXPIRE) d->chores.unsure = UNSURE_MAY_EXPIRE;
+    struct dun_buf settings = d->new_settings;
+    d->new_settings = (struct dun_buf){};
     d->chores_due = false;
     d->does_chores = true;
     pthread_mutex_unlock(&d->lock);
-    disk_chores_do(&chores, d->directory, d->config);
+    disk_chores_do(dun_buf_view(&settings), d->directory, d->config);
+    dun_buf_deinit(&settings);
     pthread_mutex_lock(&d->lock);
     d->does_chores = false;
     pthread_cond_broadcast(&d->lanes[JOURNAL_LANE_COMPACTION].changed);
@@ -107,30 +104,12 @@ static void record_settings(struct disk *d)
     shrink_settings_write(d->store, &d->settings);
     if (!dun_slice_eq(dun_buf_view(&before), dun_buf_view(&d->settings))) {
         pthread_mutex_lock(&d->lock);
-        d->chores.settings.len = 0;
-        dun_buf_slice(&d->chores.settings, dun_buf_view(&d->settings));
+        d->new_settings.len = 0;
+        dun_buf_slice(&d->new_settings, dun_buf_view(&d->settings));
         ask_for_chores(d);
         pthread_mutex_unlock(&d->lock);
     }
     dun_buf_deinit(&before);
-}
-
-/* Files of release 0.4.0 do not say under which settings they were written. So the other voters'
- * settings stand in for those. If all voters have made the same slip, that shows nothing, so the set
- * then stays without a finding. */
-static void judge_unsure_set(struct disk *d, const struct node_status *n, uint64_t now_ms)
-{
-    struct store_stats s;
-    store_stats(d->store, &s);
-    bool keeps_less = n->retention.setting != NULL && (n->retention.in_namespace || s.evicted != 0);
-    bool needed = n->voter && keeps_less && d->loss.unsure && d->loss.before != 0;
-    if (!n->ready) d->unsure_until_ms = now_ms + UNSURE_MS;
-    if (!needed && now_ms < d->unsure_until_ms) return;
-    d->unsure_until_ms = 0;
-    pthread_mutex_lock(&d->lock);
-    d->chores.unsure = needed ? UNSURE_IS_NEEDED : UNSURE_MAY_EXPIRE;
-    ask_for_chores(d);
-    pthread_mutex_unlock(&d->lock);
 }
 
 /* true: the core has to act. */
@@ -220,7 +199,7 @@ static void *run(void *arg)
             if (look_at_directory(d)) wake_core(lane);
             look_ms = dun_clock_mono_ms() + LOOK_EVERY_MS;
             pthread_mutex_lock(&d->lock);
-            if (d->aside.spare_count != 0 || d->aside.has_unsure) ask_for_chores(d);
+            if (d->aside.spare_count != 0) ask_for_chores(d);
         } else if (!looks && d->chores_due) {
             do_chores(d);
         } else if (batch != NULL) {
@@ -387,7 +366,6 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
     }
     log_report(d, &report, dun_clock_mono_ms() - start_ms);
     disk_chores_log_loss(&report.loss, d->config);
-    d->loss = report.loss;
     d->store = nc->store;
     d->settings_due = true;
     if (!large)
@@ -469,10 +447,6 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
     }
     record_settings(d);
     wait_until_idle(d);
-    if (spare_has_unsure(directory_descriptor(d->directory))) {
-        d->unsure_until_ms = dun_clock_mono_ms() + UNSURE_MS;
-        if (d->loss.unsure && d->loss.before != 0) disk_chores_log_unsure(&d->loss, d->config);
-    }
     pthread_mutex_lock(&d->directory_lock);
     directory_report_progress(d->directory, NULL);
     dun_err e = directory_end_restore(d->directory);
@@ -574,7 +548,6 @@ void disk_status(struct disk *d, const struct node_status *n, struct hub_disk *o
     uint64_t now_ms = dun_clock_mono_ms();
     if (d->journal == NULL) return;
     record_settings(d);
-    if (d->unsure_until_ms != 0) judge_unsure_set(d, n, now_ms);
     journal_stats(d->journal, now_ms, &s);
     pthread_mutex_lock(&d->lock);
     *out = (struct hub_disk){.sync = s.always ? "always" : "background",

@@ -8,16 +8,9 @@
 #include "transport/disk/directory.h"
 #include "transport/loop/loop.h"
 
-struct disk_chores {
-    struct dun_buf settings; /* to be recorded, unless it is empty */
-    enum { UNSURE_WAITS, UNSURE_IS_NEEDED, UNSURE_MAY_EXPIRE } unsure;
-};
-
-/* Also removes the spare sets that are due. Blocks, and leaves @chores empty. */
-void disk_chores_do(struct disk_chores *chores, struct directory *d, const struct loop_config *c);
+/* Removes the spare sets that are due, and records @settings unless they are empty. Blocks. */
+void disk_chores_do(struct dun_slice settings, struct directory *d, const struct loop_config *c);
 void disk_chores_log_loss(const struct shrink_loss *loss, const struct loop_config *c);
-/* Logs that the unsure set was made because of @loss. */
-void disk_chores_log_unsure(const struct shrink_loss *loss, const struct loop_config *c);
 /* Logs what a batch has done about a spare set, if anything. */
 void disk_chores_log_set(const struct directory_outcome *outcome, const struct loop_config *c);
 

@@ -1,5 +1,4 @@
 /* transport/loop/routes.c: what the threads of routes (transport/routes/) need of the peer. */
-#include "cluster/format.h"
 #include "transport/loop/loop_impl.h"
 
 static void unlock_store(void *loop, uint32_t group)
@@ -37,12 +36,9 @@ static struct route_peer describe_peer(void *loop)
     const struct node_status *n = &l->status.node;
     bool serves = atomic_load(&l->service) == NODE_SERVES;
     pthread_mutex_lock(&l->status_lock);
-    bool has_routes = format_is_allowed(FORMAT_ROUTES, n->change.level);
     struct route_peer peer = {.cluster = n->identity.id.lo,
                               .is_edge = l->status.ready && !n->voter,
-                              .may_hold = serves && n->voter && has_routes,
-                              .needs_upgrade = l->status.ready && n->voter && !has_routes &&
-                                               n->change.level != FORMAT_LEVEL_NONE};
+                              .may_hold = serves && n->voter};
     pthread_mutex_unlock(&l->status_lock);
     return peer;
 }

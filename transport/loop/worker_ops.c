@@ -126,15 +126,6 @@ static const struct hub_member *ops_member(void *ctx, struct dun_slice name)
     return m != NULL && hub_member_live(m) ? m : NULL;
 }
 
-static uint32_t ops_format_level(void *ctx)
-{
-    struct loop *l = ((struct worker_ops *)ctx)->l;
-    pthread_mutex_lock(&l->status_lock);
-    uint32_t level = l->status.node.change.level;
-    pthread_mutex_unlock(&l->status_lock);
-    return level;
-}
-
 void worker_ops_end_turn(struct worker_ops *o)
 {
     o->members_lent = false;
@@ -237,7 +228,6 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .drain = ops_drain,
                             .status = ops_status,
                             .member = ops_member,
-                            .format_level = ops_format_level,
                             .report = ops_report,
                             .user_take = limited ? ops_user_take : NULL,
                             .user_give = ops_user_give,

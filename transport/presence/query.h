@@ -17,8 +17,7 @@ enum query_kind {
     QUERY_SOME_CHANNELS =
         6,                  /* no subject: struct row_channel, also of channels with only history */
     QUERY_SOME_CLIENTS = 7, /* no subject: struct row_connection */
-    /* An MQTT client id, a NUL, and the subject of QUERY_CONNECTIONS: struct row_connection.
-     * Release 0.4.0 ignores this kind, so a result that lacks such a peer is partial. */
+    /* An MQTT client id, a NUL, and the subject of QUERY_CONNECTIONS: struct row_connection */
     QUERY_DEVICE = 8,
     QUERY_KIND_MAX = QUERY_DEVICE
 };

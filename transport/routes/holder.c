@@ -109,19 +109,13 @@ static bool wants_route(const struct route_holder *h, const struct route_moment 
     return now->now_ms - h->changed_ms >= (uint64_t)silence_ms;
 }
 
-static bool begins_late(const struct route_holder *h, const struct route_state *before)
-{
-    return h->awaited_upgrade && before->holder[0] == '\0' && !h->route->imports;
-}
-
 /* An earlier attempt may still arrive, so all have the same connection. */
 static void claim(struct route_holder *h, const struct route_moment *now, uint64_t first_seq,
                   bool drops_backlog)
 {
     const struct route *r = h->route;
     h->drops_backlog = drops_backlog;
-    uint64_t flags = (r->imports ? ROUTE_IMPORTS : 0) |
-                     (drops_backlog || begins_late(h, &h->view.state) ? ROUTE_OWES_GAP : 0);
+    uint64_t flags = (r->imports ? ROUTE_IMPORTS : 0) | (drops_backlog ? ROUTE_OWES_GAP : 0);
     const char *source = r->imports ? r->topic : r->filter + h->key.root.len;
     if (h->conn == 0) h->conn = dun_prng_next(&h->prng) | 1;
     h->claim_due_ms = now->now_ms + CLAIM_AGAIN_MS;
@@ -154,10 +148,6 @@ static enum holder_change take(struct route_holder *h, const struct route_moment
         log_loss(h, now, "takeover",
                  "the filter has changed while messages of the old one waited for Kafka",
                  "change a filter only while the route has no lag");
-    if (begins_late(h, before))
-        log_loss(h, now, "start",
-                 "Kafka lacks what was published for this export before the cluster's upgrade",
-                 "run dunlin cluster upgrade before you configure a route");
     h->holds = true;
     h->number = 0;
     h->saved_ms = 0;
@@ -177,7 +167,6 @@ enum holder_change holder_look(struct route_holder *h, const struct route_moment
     for (uint32_t i = 0; i < LOSS_CAUSES_MAX; i++)
         log_cause(h, now, &h->causes[i]);
     const struct store *store = now->may_hold ? h->host->lock(h->host->ctx, h->key.group) : NULL;
-    h->awaited_upgrade |= now->needs_upgrade;
     if (store == NULL) {
         h->changed_ms = now->now_ms;
         return h->holds ? lose(h) : HOLDER_SAME;

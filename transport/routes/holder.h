@@ -12,8 +12,7 @@
 struct route_peer {
     uint64_t cluster; /* stands for its id; 0: it has none yet */
     bool is_edge;
-    bool may_hold; /* it is a voter that serves, in a cluster that has FORMAT_ROUTES */
-    bool needs_upgrade;
+    bool may_hold; /* it is a voter that serves */
 };
 
 /* What a route needs of its peer. Any thread may call these. */
@@ -35,7 +34,7 @@ struct route_host {
 
 struct route_moment {
     uint64_t now_ms, wall_ms;
-    bool may_hold, reaches_kafka, needs_upgrade;
+    bool may_hold, reaches_kafka;
 };
 
 enum { LOSS_CAUSES_MAX = 16, LOSS_PLACE_MAX = 64 };
@@ -55,11 +54,10 @@ struct route_holder {
     struct dun_prng prng;
     struct route_view view; /* as of the last holder_look() */
     bool holds;
-    bool drops_backlog;   /* its last claim does; see store_route_would_drop() */
-    bool awaited_upgrade; /* the route has had to wait for the cluster's upgrade */
-    uint64_t conn;        /* also while it claims; otherwise 0 */
-    uint64_t number;      /* of its last operation */
-    uint64_t losses;      /* that it has yet to save */
+    bool drops_backlog; /* its last claim does; see store_route_would_drop() */
+    uint64_t conn;      /* also while it claims; otherwise 0 */
+    uint64_t number;    /* of its last operation */
+    uint64_t losses;    /* that it has yet to save */
     uint64_t started_wall_ms, changed_ms, claim_due_ms, saved_ms;
     struct loss_cause causes[LOSS_CAUSES_MAX];
 };

@@ -45,8 +45,8 @@ static void write_entry(struct json_arr *list, const struct route *r, const stru
     json_obj_end(&o);
 }
 
-void route_status_write(const struct route_table *t, const struct route_status *all,
-                        bool needs_upgrade, size_t room, struct dun_buf *out)
+void route_status_write(const struct route_table *t, const struct route_status *all, size_t room,
+                        struct dun_buf *out)
 {
     char hash[17];
     size_t end = out->len + room;
@@ -54,7 +54,6 @@ void route_status_write(const struct route_table *t, const struct route_status *
     struct json_obj routes = json_obj_begin(out);
     (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)route_table_hash(t));
     json_obj_str(&routes, "hash", hash);
-    json_obj_bool(&routes, "needs_upgrade", needs_upgrade);
     struct json_arr list = json_obj_array(&routes, "at");
     for (int urgency = STALLED; urgency >= IDLE; urgency--)
         for (uint32_t i = 0; i < t->count; i++) {

@@ -1,5 +1,5 @@
 /* transport/routes/status.h: what a peer says of its routes.
- * Its report has the object "routes", with "hash", perhaps "needs_upgrade", and the array "at". That has an
+ * Its report has the object "routes", with "hash" and the array "at". That has an
  * entry for each configured route, so that one without a holder shows too. An entry has the "name", the "way"
  * (export, import or direct), and the other members of route_status unless they are 0.
  * Stalled routes with the same "why" have the same number "cause", also where the text is left out. */
@@ -27,8 +27,8 @@ struct route_status {
 };
 
 /* @all has an entry for each route of @t. Beyond about @room bytes, healthy routes are left out first. */
-void route_status_write(const struct route_table *t, const struct route_status *all,
-                        bool needs_upgrade, size_t room, struct dun_buf *out);
+void route_status_write(const struct route_table *t, const struct route_status *all, size_t room,
+                        struct dun_buf *out);
 void route_status_write_metrics(const struct route_table *t, const struct route_status *all,
                                 struct dun_buf *out);
 

@@ -204,29 +204,16 @@ static int on_ticket(SSL *ssl, unsigned char *name, unsigned char *iv, EVP_CIPHE
     return answer;
 }
 
-/* The extension ends with its list of binders, each as long as the hash of its ticket. */
-static bool offers_sha384_ticket(SSL *ssl)
-{
-    static const uint8_t lengths[] = {0, 1 + SHA384_DIGEST_LENGTH, SHA384_DIGEST_LENGTH};
-    const unsigned char *psk;
-    size_t len, list_len = sizeof lengths + SHA384_DIGEST_LENGTH;
-    return SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk, &psk, &len) == 1 && len >= list_len &&
-           memcmp(psk + len - list_len, lengths, sizeof lengths) == 0;
-}
-
-/* @reordered is NULL unless prefer_aes_128() has changed the order of the suites. */
-static int on_hello(SSL *ssl, int *alert, void *reordered)
+static int on_hello(SSL *ssl, int *alert, void *arg)
 {
     const unsigned char *modes;
     size_t len;
     (void)alert;
+    (void)arg;
     /* A client of TLS 1.3 that names no mode of resumption cannot use a ticket (RFC 8446, 4.2.9), but
      * OpenSSL would make and send one. */
     if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk_kex_modes, &modes, &len) != 1)
         SSL_set_num_tickets(ssl, 0);
-    /* A ticket resumes only with the hash that it was made with, and release 0.3.0 chose SHA-384. */
-    if (reordered != NULL && offers_sha384_ticket(ssl))
-        SSL_set_ciphersuites(ssl, OSSL_default_ciphersuites());
     return SSL_CLIENT_HELLO_SUCCESS;
 }
 
@@ -490,7 +477,6 @@ static void prefer_aes_128(SSL_CTX *ctx)
         if (count == DUN_COUNT(usual) || SSL_CIPHER_get_id(suite) != usual[count++]) return;
     }
     if (count != DUN_COUNT(usual)) return;
-    SSL_CTX_set_client_hello_cb(ctx, on_hello, ctx);
     SSL_CTX_set_ciphersuites(
         ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
 }

@@ -23,7 +23,7 @@ static int stop_at_summary(void *summary, struct backup_item item)
     return item.type == BACKUP_SUMMARY ? -1 : 0;
 }
 
-/* Returns zeros for a backup of a release before 0.4.0. */
+/* Returns zeros for a backup without a summary. */
 static struct backup_summary read_summary(const char *file)
 {
     struct backup_summary summary = {0};

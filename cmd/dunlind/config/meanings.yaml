@@ -424,11 +424,10 @@
   default_means: no grace
   meaning: >-
     How long a [will waits](../build/mqtt.md#late-wills) for its client to return, if the peer itself has ended
-    the connection. It needs format level 3.
+    the connection.
 - key: mqtt.events_topic
   meaning: >-
-    The topic for [connection events](../build/mqtt.md#connection-events), such as `$SYS/connections`. It needs format
-    level 3.
+    The topic for [connection events](../build/mqtt.md#connection-events), such as `$SYS/connections`.
 - key: mqtt.session_expiry_max
   default: '`7d`'
   meaning: >-

@@ -1,32 +1,26 @@
 // Peers of this release and of the one before it form one cluster, so an upgrade is a rolling
 // restart, and so is the way back. Where two releases do not understand each other, both say so.
-// Releases 0.3.0 and 0.4.0 take part too, because a cluster may still be at their format levels.
 import assert from 'node:assert/strict';
-import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { MQTT_FLAGS, expectMqttState, makeMqttState } from '../../samples/mqtt_state.mjs';
 import { sdkClient } from '../lib/client.mjs';
-import { checkStore, expectAll, useDirectory } from '../lib/disk.mjs';
+import { expectAll, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
-import { api, call, eventStream } from '../lib/http.mjs';
+import { call, eventStream } from '../lib/http.mjs';
 import { Cluster, run, scratchDir, story } from '../lib/peers.mjs';
-import { RELEASE_0_3, RELEASE_0_4, release } from '../lib/previous.mjs';
+import { release } from '../lib/previous.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
-import { CONFIG, followManual, planCluster, settled, startAll, startLoad, succeeds, tool } from '../lib/voters.mjs';
+import { CONFIG, followManual, planCluster, settled, startAll, startLoad, succeeds } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
 import { Watcher } from '../lib/watcher.mjs';
 
 const versionOf = async (program) => (await run(program, ['--version']).exited).stdout.split(' ')[1];
-const described = async (programs, level) => ({ ...programs, level, version: await versionOf(programs.dunlind) });
-const previous = await described(release(), 3);
-const levelTwo = await described(release(RELEASE_0_4), 2);
-const levelOne = await described(release(RELEASE_0_3), 1);
+const previous = { ...release(), version: await versionOf(release().dunlind) };
 const NEW = await versionOf(dunlind);
 
-function storyWithEach(name, check, releases = [previous, levelOne]) {
-  for (const old of releases) story(`${old.version}: ${name}`, () => check(old));
-}
+const storyWithPrevious = (name, check) => story(`${previous.version}: ${name}`, () => check(previous));
 
 /** Waits until `status` of both releases' tools shows each peer with the version of its program. */
 async function expectVersions(old, peers) {
@@ -42,9 +36,6 @@ async function expectVersions(old, peers) {
 
 /** A peer that cannot read its files copies the history from the others, so only its log shows the fault. */
 const readItsFiles = (peer) => peer.logged(/ disk_read .*state=complete/);
-
-const filesOf = ({ dir }) =>
-  readdirSync(dir).filter((name) => /^(log|group|head|aside)/.test(name)).map((name) => [name, readFileSync(`${dir}/${name}`)]);
 
 const TREE = ['last_value=true', 'history_size=100000', 'history_ttl=1h'].flatMap((it) => ['--set', `namespaces.@iot.${it}`]);
 
@@ -84,7 +75,7 @@ async function startTreeLoad(peers) {
   };
 }
 
-storyWithEach('an upgrade under load, with edges, directories and a tree, and the way back, lose nothing', async (old) => {
+storyWithPrevious('an upgrade under load, with edges, directories and a tree, and the way back, lose nothing', async (old) => {
   assert.notEqual(old.version, NEW, 'raise the version after a release');
   const cluster = await startOld(old, 2);
   const { all, peers: voters } = cluster;
@@ -126,119 +117,7 @@ storyWithEach('an upgrade under load, with edges, directories and a tree, and th
   }
 });
 
-story('cluster upgrade at a new edge does not take an old voter\'s word that it is done', async () => {
-  const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
-  for (const peer of cluster.peers) peer.program = levelOne.dunlind;
-  await cluster.start(60_000);
-  const refused = await tool(cluster.edges, 'cluster', 'upgrade');
-  assert.match(`${refused.status} ${refused.stderr}`, /^1 .*n\d runs an older release/);
-  const { stdout, stderr } = await succeeds(cluster.peers, 'cluster', 'upgrade');
-  assert.match(stdout, /concerns only the upgrade to that release/);
-  assert.match(stderr, /not at this release's format level 3: \S+ runs an older release, which does not know it\./);
-});
-
-storyWithEach('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async (old) => {
-  const cluster = await startOld(old, 1);
-  const { all, peers: voters, edges: [e1] } = cluster;
-  const [n1, n2] = voters;
-  const load = await startLoad(all);
-  const tree = await startTreeLoad(all);
-  const { id } = (await n1.status()).cluster;
-  const expectLevel = (level) =>
-    until(`all show the level ${level}`, 10_000, async () => {
-      for (const peer of all) {
-        const { cluster: shown } = await peer.status();
-        assert.deepEqual([shown.id, shown.format_level, shown.upgraded], [id, level, level === shown.format_level_max]);
-      }
-      return true;
-    });
-  for (const peer of voters) await step(all, load, peer, dunlind);
-  const refused = await tool(voters, 'cluster', 'upgrade');
-  assert.match(`${refused.status} ${refused.stderr}`, /^1 .*e1 runs an older release/);
-  await step(all, load, e1, dunlind);
-  await succeeds(voters, 'cluster', 'upgrade', '--dry-run');
-  await load.goesOn();
-  await expectLevel(old.level);
-  assert.match((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
-
-  assert.match((await succeeds([e1], 'cluster', 'upgrade')).stdout, /afterwards\.\n(?!.*earlier release)[^]*The cluster is upgraded\./);
-  await expectLevel(3);
-  assert.doesNotMatch((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
-  await load.goesOn();
-  await Promise.all([load.finish(), tree.finish()]);
-  await cluster.killAll();
-  for (const { dir } of voters) {
-    const { format, cluster: stored } = await checkStore(dir);
-    assert.deepEqual([format, stored], [4, id]);
-    assert.match((await run(old.dunlin, ['store', 'check', dir]).exited).stderr, /format 4/);
-  }
-  const backup = `${n1.dir}.backup`;
-  assert.equal((await run(dunlin, ['store', 'backup', n1.dir, backup]).exited).status, 0);
-  const files = filesOf(n1);
-  const restore = await run(old.dunlin, ['store', 'restore', n1.dir, backup, '--replace']).exited;
-  assert.match(`${restore.status} ${restore.stderr}`, /^1 .*from a later release/);
-  Object.assign(n1, { program: old.dunlind }).start().expectExit = true;
-  assert.equal((await n1.process.exited).status, 78);
-  await n1.logged(/has format 4, and this release reads up to/);
-  assert.deepEqual(filesOf(n1), files);
-  n1.program = dunlind;
-  await cluster.start(60_000);
-  await expectAll(load.publisher, all);
-  await tree.expectLastValues(e1);
-  await expectLevel(3);
-
-  // A voter that is put back refuses its files. Without them it stays out, as does an edge, and both are named.
-  await replace(n1, old.dunlind);
-  n1.expectExit = true;
-  assert.equal((await n1.process.exited).status, 78);
-  n1.extra = [];
-  n1.start();
-  await replace(e1, old.dunlind);
-  await until('n2 serves, and both say what is wrong with n1', 20_000, async () => {
-    const { ready, causes } = (await n2.readyz()).json();
-    return ready && causes.n1 === 'other_version' && (await n1.readyz()).json().code === 'wire_version';
-  });
-  await n2.logged(/ version_mismatch peer=e1 .*cannot read the formats/, 20_000);
-  assert.equal((await e1.readyz()).status, 503);
-  // The report of e1's previous boot is still fresh when the gossip first shows the new one.
-  const { boot } = (await e1.readyz()).json();
-  const shown = await until('n2 shows that e1 is too old', 20_000, async () =>
-    (await n2.status()).others.find(({ name, old_release: version }) => name === 'e1' && version === old.version));
-  assert.equal(shown.report?.boot ?? boot, boot);
-  const { stdout } = await tool([n2], 'status');
-  assert.match(stdout, new RegExp(`^e1 +NOT READY +edge +${old.version} `, 'm'));
-  assert.match(stdout, new RegExp(`e1 runs the older release ${old.version}, which does not know the cluster's format level 3; install`));
-  assert.match((await tool([n2], 'status')).stdout, /n1 runs an incompatible version; install the release of the other/);
-}, [levelTwo, levelOne]);
-
-story('a cluster that release 0.4.0 left at format level 1 stays there, serves, and can go back', async () => {
-  const cluster = await startOld(levelOne, 1);
-  const { all, peers: [n1] } = cluster;
-  await cluster.killAll();
-  for (const peer of all) peer.program = levelTwo.dunlind;
-  await cluster.start(60_000);
-  const load = await startLoad(all);
-  for (const peer of all) await step(all, load, peer, dunlind);
-  await step(all, load, n1, levelTwo.dunlind);
-  await readItsFiles(n1);
-  for (const peer of all) assert.equal((await peer.status()).cluster.format_level, 1);
-
-  // That release knows level 2, so its peer can still ask for that one.
-  assert.match((await tool(all.slice(1), 'cluster', 'upgrade')).stderr, /n1 runs an older release/);
-  // The first call raises the level to 2, and the others find that done.
-  for (const flags of [[], [], ['--json']]) {
-    const { stdout, stderr } = await succeeds([n1], 'cluster', 'upgrade', ...flags);
-    if (flags.length === 0) assert.match(stdout, /concerns only the upgrade to that release/);
-    assert.doesNotMatch(stdout, /is upgraded/);
-    assert.match(stderr, /not at this release's format level 3: .* knows only level 2\. Restart all peers/);
-  }
-  for (const peer of all) await until(`${peer.name} has level 2`, 20_000, async () => (await peer.status()).cluster.format_level === 2);
-  await load.goesOn();
-  await load.finish();
-  await expectAll(load.publisher, all);
-});
-
-storyWithEach("MQTT's state survives an upgrade, the way back, and the rise of the level", async (old) => {
+storyWithPrevious("MQTT's state survives an upgrade and the way back", async (old) => {
   const { peers } = await startOld(old, 0, MQTT_FLAGS);
   for (const [name, program] of Object.entries({ up: dunlind, back: old.dunlind })) {
     await makeMqttState(peers[0], name);
@@ -249,18 +128,7 @@ storyWithEach("MQTT's state survives an upgrade, the way back, and the rise of t
     }
     await expectMqttState(peers[1], name);
   }
-  if (old === previous) return; // It has this release's level.
-  await makeMqttState(peers[0], 'raised');
-  for (const peer of peers) {
-    await replace(peer, dunlind);
-    await whole(peers);
-  }
-  assert.match((await api(peers[0], 'sessions_prune', { user: '', offline_s: 0 })).json().error.detail, /needs format level 3/);
-  await succeeds(peers, 'cluster', 'upgrade');
-  await replace(peers[1], dunlind);
-  await whole(peers);
-  await expectMqttState(peers[1], 'raised');
-}, [previous, levelTwo]);
+});
 
 story('peers with the same file report nothing during an upgrade, although their defaults differ', async () => {
   const namespaces = [
@@ -288,12 +156,12 @@ story('peers with the same file report nothing during an upgrade, although their
 });
 
 for (const olds of [1, 2])
-  storyWithEach(`${olds} old and ${3 - olds} new peers found a cluster, and change its voters`, async (old) => {
+  storyWithPrevious(`${olds} old and ${3 - olds} new peers found a cluster, and change its voters`, async (old) => {
     const { peers } = await planCluster(3, 4, { extra: ['--set', 'store.max_message_size=1MiB'] });
     const [n1, n2, n3, n4] = peers;
     for (const peer of olds === 1 ? [n1, n4] : [n1, n2]) peer.program = old.dunlind;
     await startAll(peers);
-    assert.equal((await n3.status()).cluster.format_level, old.level);
+    assert.equal((await n3.status()).cluster.format_level, 3);
     const load = await startLoad(peers);
     for (const [i, peer] of [n1, n3].entries()) {
       await call(peer, 'publish', { channel: 'large', data: 'x'.repeat(100_000), version: i + 1 });
@@ -309,7 +177,7 @@ for (const olds of [1, 2])
     await load.finish();
   });
 
-storyWithEach('the commands of the manual work before and after an upgrade without directories', async (old) => {
+storyWithPrevious('the commands of the manual work before and after an upgrade without directories', async (old) => {
   const cluster = await new Cluster({ config: CONFIG }).plan();
   const { peers } = cluster;
   for (const peer of peers) peer.program = old.dunlind;
@@ -324,7 +192,7 @@ storyWithEach('the commands of the manual work before and after an upgrade witho
   await load.finish();
 });
 
-storyWithEach('replication uses AES where both peers know it, and otherwise the older cipher', async (old) => {
+storyWithPrevious('replication between the releases uses the best cipher', async (old) => {
   const keyFile = `${scratchDir()}/cluster.key`;
   writeFileSync(keyFile, (await run(dunlin, ['keygen']).exited).stdout, { mode: 0o600 });
   const cluster = await new Cluster({ config: CONFIG, edges: 1, extra: ['--set', `cluster.key_file=${keyFile}`] }).plan();
@@ -337,8 +205,7 @@ storyWithEach('replication uses AES where both peers know it, and otherwise the 
   await load.goesOn();
   const best = / aes /.test(readFileSync('/proc/cpuinfo', 'utf8')) ? 'aes' : 'chacha';
   const uses = (cipher) => until(`n1 uses ${cipher}`, 20_000, async () => (await sent(cipher)) > 0);
-  await uses(old === levelOne ? 'chacha' : best);
-  if (old === levelOne) assert.equal(await sent('aes'), 0);
+  await uses(best);
   await step(all, load, n2, dunlind);
   await uses(best);
   await step(all, load, n2, old.dunlind, { kill: true });
@@ -346,7 +213,7 @@ storyWithEach('replication uses AES where both peers know it, and otherwise the 
   for (const { log } of all) assert.doesNotMatch(log.join('\n'), / (seal_refused|packet_malformed) /);
 });
 
-storyWithEach('calls for a user or a session reach the clients of both releases', async (earlier) => {
+storyWithPrevious('calls for a user or a session reach the clients of both releases', async (earlier) => {
   const secret = 'the secret of the tokens';
   const options = { headers: { 'X-API-Key': 'the key of the API' } };
   const config = `api: {key: the key of the API}\ntoken: {hmac_secret: ${secret}}\nnamespaces: [{name: ""}]\n`;
@@ -386,7 +253,7 @@ story('a release with packets that nobody here can read is named, and stops no o
   await whole(peers);
 });
 
-storyWithEach('the old release restores a backup that this one has taken', async (old) => {
+storyWithPrevious('the old release restores a backup that this one has taken', async (old) => {
   const cluster = await startOld(old, 0);
   const [n1] = cluster.peers;
   const file = `${n1.dir}.backup`;

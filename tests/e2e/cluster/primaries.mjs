@@ -1,9 +1,7 @@
 // With cluster.primaries: together, one voter leads all groups. Voters that lack the setting keep them spread.
 import assert from 'node:assert/strict';
 import { useDirectory } from '../lib/disk.mjs';
-import { dunlind } from '../lib/env.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
-import { RELEASE_0_4, release } from '../lib/previous.mjs';
 import { reload } from '../lib/reload.mjs';
 import { CONFIG, startLoad, succeeds, tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
@@ -44,10 +42,9 @@ story('the setting is switched under load, and all groups follow one successor',
   await load.finish();
 });
 
-story('beside a voter of release 0.4.0, the primaries stay spread until it is replaced', async () => {
+story('beside a voter that lacks the setting, the primaries stay spread until it has that too', async () => {
   const { peers } = await new Cluster({ config: CONFIG }).plan();
   const [n1, n2, n3] = peers;
-  n3.program = release(RELEASE_0_4).dunlind;
   for (const peer of [n1, n2]) peer.extra = ['--set', 'cluster.primaries=together'];
   await n1.cluster.start(60_000);
   const load = await startLoad(peers);
@@ -62,7 +59,7 @@ story('beside a voter of release 0.4.0, the primaries stay spread until it is re
   await n3.start().ready();
   await areSpread(peers);
   await n3.terminate();
-  Object.assign(n3, { program: dunlind, extra: n1.extra });
+  n3.extra = n1.extra;
   await n3.start().ready();
   const leader = await leaderOf(peers);
   await succeeds(peers, 'voters', 'remove', leader.name);

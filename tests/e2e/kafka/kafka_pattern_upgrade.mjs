@@ -1,10 +1,9 @@
-// Patterns over Kafka topics in a cluster of two releases. An edge that reads no Kafka needs a voter that allows them.
+// Patterns over Kafka topics while allow_wildcards is rolled out. An edge that reads no Kafka needs a voter that allows them.
 import assert from 'node:assert/strict';
 import { sdkClient } from '../lib/client.mjs';
 import { dunlind } from '../lib/env.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
-import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { connected } from '../lib/raw.mjs';
 import { replace, whole } from '../lib/upgrade.mjs';
 import { until } from '../lib/wait.mjs';
@@ -12,10 +11,9 @@ import { Watcher } from '../lib/watcher.mjs';
 
 const SOON = 60_000;
 const WILDCARDS = ['--set', 'namespaces.orders.allow_wildcards=true'];
-const old = release(RELEASE_0_3);
 const kafka = await startKafka();
 
-story('a pattern at a new edge waits for a voter that allows it, while a channel loses nothing', async () => {
+story('a pattern at an edge waits for a voter that allows it, while a channel loses nothing', async () => {
   const topic = await kafka.createTopic('orders', { partitions: 3 });
   const config = (peer) => `
 client: {insecure: true}
@@ -24,14 +22,13 @@ namespaces: [{name: orders, kafka_topic: ${topic}, force_recovery: true, history
 `;
   const cluster = await new Cluster({ config, edges: 1 }).plan();
   const { all, peers: voters, edges: [e1] } = cluster;
-  for (const peer of voters) peer.program = old.dunlind;
   e1.extra = [...e1.extra, ...WILDCARDS];
   await cluster.start(SOON);
 
   const [channel, pattern] = ['orders:eu/0', 'orders:eu/+'].map((name) => new Watcher(sdkClient([e1]), name));
   await until('the channel is subscribed', SOON, () => channel.starts.length > 0);
   const { error } = await (await connected(e1)).ask({ subscribe: { channel: 'orders:#' } });
-  assert.match(error.message, /voter does not offer the pattern; upgrade it/);
+  assert.match(error.message, /voter does not offer the pattern; give it allow_wildcards/);
   assert.equal(error.temporary, true);
 
   const sent = [];

@@ -38,7 +38,7 @@ async function planOnDisk(routes, options) {
   return cluster;
 }
 
-story('before the upgrade, routes are listed, a direct one works, and what an export misses is reported', async () => {
+story('routes work from the first start with files of an earlier release', async () => {
   const [alarms, gps, commands] = await Promise.all(['alarms', 'gps', 'commands'].map((name) => kafka.createTopic(name)));
   const cluster = await planOnDisk({
     to_kafka: [{ name: 'alarms', filter: 'alarms/#', topic: alarms }, { name: 'gps', filter: 'gps/#', topic: gps, direct: true }],
@@ -47,22 +47,15 @@ story('before the upgrade, routes are listed, a direct one works, and what an ex
   const [n1] = cluster.peers;
   execFileSync('tar', ['-C', n1.dir, '-xzf', fileURLToPath(new URL('../../samples/0.4.0.tar.gz', import.meta.url))]);
   await cluster.start();
+  await holderOf([n1], 'alarms');
   const car = await mqttClient(n1);
   assert.equal(await car.publish('alarms/7', 'early'), 0);
   assert.equal(await car.publish('gps/7', 'direct'), 0);
   assert.deepEqual((await kafka.consume(gps)).map((r) => r.value), ['direct']);
   await kafka.produce(commands, [{ key: '7', value: '1' }]);
-  assert.deepEqual(await routeLines(n1), ['alarms (export)', 'gps (direct)', 'commands (import)'].map((it) => `route: ${it} has no holder`));
-  assert.deepEqual(JSON.parse((await tool([n1], 'status', '--json')).stdout).routes[0], { name: 'alarms', way: 'export', lag: 0, losses: 0, stalled_s: 0 });
-  assert.match((await finds(n1, 'upgrade_needed', /exports miss what is published/)).remedy, /dunlin cluster upgrade/);
-
-  await succeeds([n1], 'cluster', 'upgrade');
-  for (const name of ['alarms', 'gps']) assert.equal(await lossesReach([n1], name, 1), 1);
-  await n1.logged(/route_loss route=alarms .*before the cluster's upgrade/);
-  await car.publish('alarms/7', 'late');
-  assert.equal((await read(alarms, 1))[0].headers['dunlin-gap'], 'true');
+  assert.deepEqual((await read(alarms, 1)).map((r) => r.value), ['early']);
   assert.deepEqual(await historyReaches(n1, 'cars/7', 1), [1]);
-  assert.equal(await routeMetric(n1, 'commands', 'losses'), 0);
+  for (const name of ['alarms', 'gps', 'commands']) assert.equal(await routeMetric(n1, name, 'losses'), 0);
 });
 
 story('a route that only edges have is listed, and a finding asks for a voter', async () => {
@@ -80,7 +73,7 @@ story('a start and a failover raise no finding about routes', async () => {
   const calmHolder = () =>
     until('a holder', SOON, async () => {
       const running = all.filter((peer) => peer.running);
-      const alarm = (await Promise.all(running.map(findingsAt))).flat().find(({ check }) => check === 'routes' || check === 'upgrade');
+      const alarm = (await Promise.all(running.map(findingsAt))).flat().find(({ check }) => check === 'routes');
       const held = await Promise.all(running.map((peer) => routeMetric(peer, 'calm', 'held')));
       return alarm ?? running[held.indexOf(1)];
     });

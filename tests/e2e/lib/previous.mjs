@@ -10,11 +10,6 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
 const commit = readFileSync(join(root, 'tests/release/previous_release'), 'utf8').trim();
 const SKIPPED = 77;
 
-/** Release 0.3.0 knows only format level 1, so a cluster that it founds has that level. */
-export const RELEASE_0_3 = '456406fb43cfb3ce9c3e112bf5c16a15f5c08f88';
-/** Release 0.4.0 knows format level 2. */
-export const RELEASE_0_4 = 'f81b57aa87f0c04782c971d566c08e84f375c3fc';
-
 function command(program, args, options = {}) {
   return execFileSync(program, args, { maxBuffer: 64 << 20, stdio: 'pipe', ...options });
 }
@@ -82,13 +77,13 @@ function changeWireVersion(src) {
   command('touch', users.trim().split('\n'));
 }
 
-/** { dunlind, dunlin, foreign }: the programs of a release, by default the previous one. Nobody can read the packets
+/** { dunlind, dunlin, foreign }: the programs of the previous release. Nobody can read the packets
  *  of `foreign`. Tests that call this need LOCK previous. The tests of scripts/test --previous use these files too. */
-export function release(revision = commit) {
-  const dir = join(binDir, 'previous', revision);
+export function release() {
+  const dir = join(binDir, 'previous', commit);
   const programs = Object.fromEntries(['dunlind', 'dunlin', 'foreign'].map((name) => [name, join(dir, name)]));
   if (existsSync(join(dir, 'done'))) return programs;
-  const src = sourcesOf(revision, dir);
+  const src = sourcesOf(commit, dir);
   const out = build(src, ['dunlind', 'dunlin']);
   for (const name of ['dunlind', 'dunlin']) copyFileSync(join(out, name), programs[name]);
   changeWireVersion(src);

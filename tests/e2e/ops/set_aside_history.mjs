@@ -128,26 +128,11 @@ story('the rolling restart stops at a voter that has lost its store.dir, or sync
   }
 });
 
-story('a slip that no other voter can reveal leaves a quiet copy of the files of an earlier release for a day', async () => {
-  const peers = [...(await filledCluster(1)), ...(await filledCluster(1))];
-  for (const peer of peers) {
-    await restart([peer], configOf({ history_size: 1 }), ({ dir }) => fs.rmSync(`${dir}/retention`));
-    await peer.logged(/history_copy_kept dir=\S+aside.unsure namespace="?orders.* 20 of the 200 messages/);
-  }
-  // The second peer has started later, so the first has judged its copy too when this one goes.
-  const [young, old] = peers;
-  const yesterday = new Date(Date.now() - 25 * 3_600_000);
-  fs.utimesSync(`${old.dir}/aside.unsure`, yesterday, yesterday);
-  await until('the old copy goes', 120_000, () => !fs.existsSync(`${old.dir}/aside.unsure`));
-  assert.equal(await findingOf(young), undefined);
-
-  const store = async (...words) => {
-    const { status, stderr } = await run(dunlin, ['store', ...words]).exited;
-    assert.equal(status, 0, stderr);
-  };
-  await store('backup', `${young.dir}/aside.unsure`, `${young.dir}.backup`);
-  await restart([young], configOf(), ({ dir }) => store('restore', dir, `${dir}.backup`, '--replace'));
-  await soon('all messages are back', async () => (await countAt(young)) === ALL);
+story('a slip at the first start with the files of an earlier release leaves a copy too', async () => {
+  const peers = await filledCluster(1);
+  await restart(peers, configOf({ history_size: 1 }), ({ dir }) => fs.rmSync(`${dir}/retention`));
+  await peers[0].logged(/history_shrinks namespace="?orders.* 20 of its 200 messages/);
+  await followRemedy(peers);
 });
 
 story('a reload leaves a copy with the last commits, which goes after a day', async () => {

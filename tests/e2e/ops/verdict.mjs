@@ -14,7 +14,6 @@ import { dunlin, dunlinBench, dunlind, full } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { mqttClient, planMqtt, startMqtt } from '../lib/mqtt.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
-import { RELEASE_0_3, release } from '../lib/previous.mjs';
 import { connected } from '../lib/raw.mjs';
 import { reload } from '../lib/reload.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
@@ -321,37 +320,6 @@ provokesInFull(['drained', 'all_drained'], async (sees) => {
   await sees('all_drained', n1, e1);
   for (const name of names) await succeeds([n1], 'drain', name, '--undo');
   await allIsWell([n1, e1]);
-});
-
-provokes(['upgrade_needed'], async (sees) => {
-  const cluster = await planMqtt({ peers: 1 });
-  const [n1] = cluster.peers;
-  useDirectory(n1, 'always');
-  execFileSync('tar', ['-C', n1.dir, '-xzf', fileURLToPath(new URL('../../samples/0.3.0.tar.gz', import.meta.url))]);
-  await cluster.start();
-  assert.match((await sees('upgrade_needed', n1)).reason, /^MQTT is configured/);
-  await succeeds([n1], 'cluster', 'upgrade');
-  await until('the finding ends', 20_000, async () => (await n1.status()).health.findings.every(({ check }) => check !== 'upgrade'));
-});
-
-provokesInFull(['not_upgraded'], async (sees) => {
-  const cluster = await new Cluster({ edges: 1, extra: set('store.max_memory=16MiB') }).plan();
-  const [n1, n2, n3] = cluster.peers;
-  for (const peer of cluster.all) peer.program = release(RELEASE_0_3).dunlind;
-  for (const peer of cluster.peers) useDirectory(peer, 'always');
-  await cluster.start();
-  const onlyFinding = (peer, codes) =>
-    until(`the tool finds "${codes}" at ${peer.name}`, 30_000, async () => {
-      const { whole, health } = JSON.parse((await tool([peer], 'status', '--json')).stdout);
-      assert.deepEqual(health.findings.map(({ code }) => code), codes);
-      return whole === n1.running;
-    }, { every: 250 });
-  await onlyFinding(n2, []);
-  await n1.terminate();
-  await onlyFinding(n3, ['voter_missing']);
-  await Object.assign(n1, { program: dunlind }).start().ready();
-  await onlyFinding(n1, ['not_upgraded']);
-  await sees('not_upgraded', n1);
 });
 
 story('each code of the peer is in the manual, and has a provocation', async () => {

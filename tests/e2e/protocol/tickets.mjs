@@ -33,13 +33,6 @@ async function visit(session, ciphers) {
 const visitUntil = (what, wanted, session) =>
   until(what, 20_000, () => visit(session).then((seen) => wanted(seen) && seen), { every: 100 });
 
-story('a ticket for AES-256, which release 0.3.0 chose, resumes although AES-128 is preferred', async () => {
-  await visitUntil('tickets are made', ({ session }) => session !== undefined);
-  const { session } = await visit(undefined, 'TLS_AES_256_GCM_SHA384');
-  const next = await visit(session);
-  assert.ok(next.resumed && next.session !== undefined);
-});
-
 story('a ticket outlasts the next key, and each visit brings a new ticket', async () => {
   const first = await visitUntil('tickets are made', ({ session }) => session !== undefined);
   let last = await visit(first.session);

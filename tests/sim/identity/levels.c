@@ -1,4 +1,4 @@
-/* tests/sim/identity/levels.c: the format level, and files from before cluster ids.
+/* tests/sim/identity/levels.c: the rise to the next format level, and files from earlier ones.
  * Hosts 0 to 2 run the voters n1 to n3, and host 3 runs the edge n4. */
 #include "tests/sim/identity/stories.h"
 #include "tests/sim/identity/world.h"
@@ -8,16 +8,13 @@ static const struct host_file edge = {.name = "n4", .join = "012"};
 static const struct change upgrade = {.type = CHANGE_UPGRADE};
 static const char *const each[] = {"0", "1", "2", "3"};
 
-static uint32_t draw_older_level(struct world *w)
-{
-    return FORMAT_LEVEL_0_3 + world_draw(w, FORMAT_LEVEL_NEWEST - FORMAT_LEVEL_0_3);
-}
+enum { PRESENT = FORMAT_LEVEL_NEWEST, NEXT }; /* the levels of this release, and of a later one */
 
-/* The hosts in @older know only @level. */
-static void start_all(struct world *w, struct host_file voters, const char *older, uint32_t level)
+/* The hosts in @older run this release, and the others the next. */
+static void start_all(struct world *w, struct host_file voters, const char *older)
 {
-    for (const char *p = older; *p != '\0'; p++)
-        w->hosts[*p - '0'].level_max = level;
+    for (uint32_t i = 0; i < 4; i++)
+        w->hosts[i].level_max = strchr(older, *each[i]) != NULL ? PRESENT : NEXT;
     world_start(w, 3, edge);
     world_start_voters(w, "012", voters);
     EXPECT(w, world_until_ready(w, "0123", 15000) && world_publish_all(w, 0, "before"));
@@ -35,6 +32,14 @@ static bool have_level(const struct world *w, const char *hosts, uint32_t level)
     for (const char *p = hosts; *p != '\0'; p++)
         if (world_status(w, (uint32_t)(*p - '0')).change.level != level) return false;
     return true;
+}
+
+/* An edge may be ready before the gossip has brought it the level. */
+static bool reach_level(struct world *w, uint32_t level)
+{
+    if (!world_until_ready(w, "0123", 20000) || !have_level(w, "012", level)) return false;
+    world_run(w, 2000);
+    return have_level(w, "3", level);
 }
 
 static bool is_refused(struct world *w, uint32_t host, const char *code)
@@ -55,15 +60,14 @@ static bool until_upgraded(struct world *w, uint32_t host)
 static void upgrade_waits_for_all(struct world *w)
 {
     uint32_t first = world_draw(w, 4);
-    uint32_t old = draw_older_level(w);
-    start_all(w, voter, "0123", old);
+    start_all(w, voter, "0123");
     for (uint32_t i = 0; i < 4; i++) {
-        install(w, (first + i) % 4, FORMAT_LEVEL_NEWEST);
+        install(w, (first + i) % 4, NEXT);
         EXPECT(w, world_until_ready(w, "0123", 15000));
         world_run(w, 2000);
         EXPECT(w, i == 3 || is_refused(w, first, "old_voter"));
         world_run(w, 2000);
-        EXPECT(w, have_level(w, "0123", old));
+        EXPECT(w, have_level(w, "0123", PRESENT));
     }
     uint32_t down = (first + 1) % 3;
     world_stop(w, down);
@@ -75,12 +79,11 @@ static void upgrade_waits_for_all(struct world *w)
     struct change dry_run = {.type = CHANGE_UPGRADE, .dry_run = true};
     EXPECT(w, world_ask(w, first, dry_run).code[0] == '\0');
     world_run(w, 2000);
-    EXPECT(w, have_level(w, "0123", old) && until_upgraded(w, first));
+    EXPECT(w, have_level(w, "0123", PRESENT) && until_upgraded(w, first));
 
-    /* "Done" means that the level is on the disks. */
     world_crash(w, "0123");
-    world_restart(w, each[down]);
-    EXPECT(w, have_level(w, each[down], FORMAT_LEVEL_NEWEST));
+    world_restart(w, "0123");
+    EXPECT(w, reach_level(w, NEXT));
 }
 
 bool sim_upgrade_waits_for_all(bool trace)
@@ -92,14 +95,13 @@ bool sim_upgrade_waits_for_all(bool trace)
 static void upgrade_outlives_faults(struct world *w)
 {
     uint32_t victim = world_draw(w, 3);
-    uint32_t old = draw_older_level(w);
-    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "2", old);
-    install(w, 2, FORMAT_LEVEL_NEWEST);
+    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "2");
+    install(w, 2, NEXT);
     EXPECT(w, world_until_ready(w, "0123", 15000));
     world_run(w, 2000);
-    EXPECT(w, have_level(w, "0123", old) && is_refused(w, world_draw(w, 4), ""));
+    EXPECT(w, have_level(w, "0123", PRESENT) && is_refused(w, world_draw(w, 4), ""));
     world_run(w, world_draw(w, 20));
-    install(w, victim, FORMAT_LEVEL_NEWEST);
+    install(w, victim, NEXT);
     EXPECT(w, until_upgraded(w, 3) && world_until_ready(w, "0123", 15000));
 
     struct change add = {.add = world_names("4")};
@@ -117,37 +119,12 @@ bool sim_upgrade_outlives_faults(bool trace)
     return world_tell(upgrade_outlives_faults, 8, trace);
 }
 
-/* The level rises twice, first at the request of a peer of 0.4.0. It never seems to fall at the edge. */
-static void upgrade_level_by_level(struct world *w)
-{
-    uint32_t host = world_draw(w, 3);
-    start_all(w, voter, each[host], FORMAT_LEVEL_0_3);
-    for (uint32_t level = FORMAT_LEVEL_0_4; level <= FORMAT_LEVEL_NEWEST; level++) {
-        install(w, host, level);
-        EXPECT(w, world_until_ready(w, "0123", 15000));
-        world_run(w, 2000);
-        EXPECT(w, is_refused(w, host, ""));
-        for (int ms = 0; ms < 5000 && !have_level(w, "0123", level); ms++) {
-            world_run(w, 1);
-            EXPECT(w, world_status(w, 3).change.level >= level - 1);
-        }
-        EXPECT(w, have_level(w, "0123", level) && until_upgraded(w, host));
-    }
-    EXPECT(w, world_count(w, host, "before") == WORLD_CHANNELS);
-}
-
-bool sim_upgrade_level_by_level(bool trace)
-{
-    return world_tell(upgrade_level_by_level, 4, trace);
-}
-
 static void founded_beside_older(struct world *w)
 {
     static const char *const older[] = {"", "0", "12", "2"};
     uint32_t variant = world_draw(w, DUN_COUNT(older));
-    uint32_t old = draw_older_level(w);
-    start_all(w, voter, older[variant], old);
-    EXPECT(w, have_level(w, "0123", variant == 0 ? FORMAT_LEVEL_NEWEST : old));
+    start_all(w, voter, older[variant]);
+    EXPECT(w, have_level(w, "0123", variant == 0 ? NEXT : PRESENT));
 }
 
 bool sim_founded_beside_older(bool trace)
@@ -158,9 +135,8 @@ bool sim_founded_beside_older(bool trace)
 static void older_peer_stays_out(struct world *w)
 {
     uint32_t host = 2 + world_draw(w, 2);
-    uint32_t old = draw_older_level(w);
-    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "", old);
-    install(w, host, old);
+    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "");
+    install(w, host, PRESENT);
     world_run(w, 15000);
     EXPECT(w, world_until_ready(w, "01", 10) && world_publish_all(w, 0, "after"));
     EXPECT(w, strcmp(world_status(w, host).code, "wire_version") == 0);
@@ -170,7 +146,7 @@ static void older_peer_stays_out(struct world *w)
            host == 3 || (s.missing_count == 1 && strcmp(s.missing[0].cause, "other_version") == 0));
     struct change add = {.add = world_names("4")};
     EXPECT(w, host == 2 || strcmp(world_ask(w, 0, add).code, "unknown_peer") == 0);
-    install(w, host, FORMAT_LEVEL_NEWEST);
+    install(w, host, NEXT);
     EXPECT(w, world_until_ready(w, "0123", 15000));
 }
 
@@ -183,10 +159,8 @@ bool sim_older_peer_stays_out(bool trace)
 static void stop_without_id(struct world *w)
 {
     world_crash(w, "01236");
-    for (uint32_t i = 0; i < HOSTS; i++) {
-        w->hosts[i].level_max = FORMAT_LEVEL_NONE;
+    for (uint32_t i = 0; i < HOSTS; i++)
         w->hosts[i].files_lack_id = true;
-    }
 }
 
 static void replace_two_disks(struct world *w)
@@ -202,7 +176,7 @@ static void replace_two_disks(struct world *w)
 static void files_without_id(struct world *w)
 {
     uint32_t variant = world_draw(w, 3);
-    start_all(w, voter, "0123", FORMAT_LEVEL_0_3);
+    start_all(w, voter, "0123");
     stop_without_id(w);
     if (variant == 2) replace_two_disks(w);
     world_restart(w, "013");
@@ -211,14 +185,13 @@ static void files_without_id(struct world *w)
     EXPECT(w, world_until_ready(w, "0123", 20000) && world_same_cluster(w, "0123"));
     for (uint32_t i = 0; i < 3; i++)
         EXPECT(w, world_count(w, i, "before") == WORLD_CHANNELS);
-    EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3) && world_restarts(w) == 0);
+    EXPECT(w, reach_level(w, FORMAT_LEVEL_OLDEST) && world_restarts(w) == 0);
 
     /* Such a cluster has no record of its earlier voters. */
     struct change repeat = {.remove = world_names("9"), .add = world_names("3")};
     EXPECT(w, world_until_voters(w, 0, "123", 5000) && world_ask(w, 3, repeat).done);
     struct change mistake = {.remove = world_names("9")};
     EXPECT(w, strcmp(world_ask(w, 0, mistake).code, "unknown_voter") == 0);
-    EXPECT(w, until_upgraded(w, 0));
 }
 
 bool sim_files_without_id(bool trace)
@@ -230,7 +203,7 @@ bool sim_files_without_id(bool trace)
 static void spare_misses_first_id(struct world *w)
 {
     world_start(w, 6, (struct host_file){.name = "n5", .join = "012", .directory = true});
-    start_all(w, voter, "0123", FORMAT_LEVEL_0_3);
+    start_all(w, voter, "0123");
     EXPECT(w, world_until_ready(w, "6", 15000));
     world_run(w, 1000);
     stop_without_id(w);
@@ -247,29 +220,62 @@ bool sim_spare_misses_first_id(bool trace)
     return world_tell(spare_misses_first_id, 4, trace);
 }
 
-/* The operator has skipped the upgrade, and has restarted a majority with this release. */
-static void beside_cluster_without_id(struct world *w)
+/* Leaves all hosts stopped, with the directories of a cluster at level 1 or 2, which it returns. */
+static uint32_t stop_at_old_level(struct world *w)
 {
-    start_all(w, voter, "0123", FORMAT_LEVEL_0_3);
-    stop_without_id(w);
-    w->hosts[2].level_max = FORMAT_LEVEL_0_3;
-    world_restart(w, "2");
-    world_run(w, 1000);
-    world_restart(w, "013");
-    world_run(w, 20000);
-    for (uint32_t i = 0; i < 4; i++) {
-        struct node_status s = world_status(w, i);
-        EXPECT(w, dun_id_is_none(s.identity.id) && (i == 2 || strcmp(s.code, "wire_version") == 0));
-    }
-    /* The way back stays open while the old voter is down. */
-    world_kill(w, "2");
-    world_run(w, 20000);
-    EXPECT(w, dun_id_is_none(world_status(w, 0).identity.id));
-    install(w, 2, FORMAT_LEVEL_NEWEST);
-    EXPECT(w, world_until_ready(w, "0123", 20000) && world_count(w, 2, "before") == WORLD_CHANNELS);
+    uint32_t level = 1 + world_draw(w, FORMAT_LEVEL_OLDEST - 1);
+    start_all(w, voter, "0123");
+    world_crash(w, "0123");
+    for (uint32_t i = 0; i < HOSTS; i++)
+        w->hosts[i].files_level = level;
+    return level;
 }
 
-bool sim_beside_cluster_without_id(bool trace)
+/* No voter serves below the present level, whenever power fails, and whichever directories are left. */
+static void old_level_rises(struct world *w)
 {
-    return world_tell(beside_cluster_without_id, 8, trace);
+    uint32_t variant = world_draw(w, 3);
+    (void)stop_at_old_level(w);
+    if (variant == 2) replace_two_disks(w);
+    for (uint32_t start = 0; start < 2; start++) {
+        world_restart(w, variant == 1 ? "013" : "0123");
+        for (uint32_t ms = start == 0 ? world_draw(w, 2000) : 10000; ms != 0; ms--) {
+            world_run(w, 1);
+            struct node_status s = world_status(w, 0);
+            EXPECT(w, !s.ready || s.change.level == FORMAT_LEVEL_OLDEST);
+        }
+        if (start == 0) world_crash(w, "0123");
+    }
+    if (variant == 1) world_restart(w, "2");
+    EXPECT(w, reach_level(w, FORMAT_LEVEL_OLDEST));
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "before") == WORLD_CHANNELS);
+}
+
+bool sim_old_level_rises(bool trace)
+{
+    return world_tell(old_level_rises, 24, trace);
+}
+
+/* The operator has skipped `dunlin cluster upgrade`, and has restarted n1 and the edge with this release. */
+static void beside_old_cluster(struct world *w)
+{
+    uint32_t level = stop_at_old_level(w);
+    w->hosts[1].serves_old_levels = w->hosts[2].serves_old_levels = true;
+    world_restart(w, "0123");
+    world_run(w, 20000);
+    for (const char *p = "03"; *p != '\0'; p++)
+        EXPECT(w, strcmp(world_status(w, (uint32_t)(*p - '0')).code, "wire_version") == 0);
+    EXPECT(w, have_level(w, "012", level));
+
+    /* With a second voter, the old cluster has ended. Its last peer knows the new level, and joins. */
+    w->hosts[1].serves_old_levels = false;
+    install(w, 1, PRESENT);
+    EXPECT(w, reach_level(w, FORMAT_LEVEL_OLDEST));
+    EXPECT(w, world_count(w, 2, "before") == WORLD_CHANNELS);
+}
+
+bool sim_beside_old_cluster(bool trace)
+{
+    return world_tell(beside_old_cluster, 8, trace);
 }

@@ -64,8 +64,15 @@ static void expect_history(struct world *w, const char *hosts, bool with_newer)
 static void restore_beside_spare(struct world *w)
 {
     bool starts_late = world_draw(w, 2);
-    w->hosts[0].level_max = world_draw(w, FORMAT_LEVEL_NEWEST);
+    uint32_t old_level = world_draw(w, FORMAT_LEVEL_OLDEST); /* that the restore brings back */
     start_and_back_up(w, "0123", "123");
+    if (old_level != 0) {
+        world_crash(w, "0123");
+        for (uint32_t i = 0; i < 4; i++)
+            w->hosts[i].files_level = old_level;
+        world_restart(w, "0123");
+        EXPECT(w, world_until_ready(w, "0123", 20000));
+    }
     go_on(w, "0123");
     if (starts_late) world_crash(w, "3");
     restore(w, "012", world_draw(w, 2));

@@ -44,12 +44,12 @@ bool sim_later_clock_at_start(bool trace);
 bool sim_downtime_comes_late(bool trace);
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
-bool sim_upgrade_level_by_level(bool trace);
 bool sim_founded_beside_older(bool trace);
 bool sim_older_peer_stays_out(bool trace);
 bool sim_files_without_id(bool trace);
 bool sim_spare_misses_first_id(bool trace);
-bool sim_beside_cluster_without_id(bool trace);
+bool sim_old_level_rises(bool trace);
+bool sim_beside_old_cluster(bool trace);
 bool sim_sole_voter_wakes(bool trace);
 
 #endif

@@ -90,13 +90,17 @@ static void open_files(struct host *h, struct node_config *c, bool discard)
     c->id = journal_id(h->journal);
 }
 
-/* No setting does this, and the simulator has neither peers nor files of earlier releases. */
-static void imitate_earlier_release(const struct host *h)
+/* No setting does this, and the simulator has neither peers nor files of other releases. */
+static void imitate_other_release(const struct host *h)
 {
     struct node *n = h->node;
-    if (h->files_lack_id) n->groups.shared.cluster = (struct dun_id){0, 0};
-    if (h->level_max == FORMAT_LEVEL_NONE) return;
-    n->local.state.level_max = h->level_max;
+    struct dun_id *id = &n->groups.shared.cluster;
+    if (h->files_level != 0 && !dun_id_is_none(*id))
+        *id = format_make_cluster_id(id->hi, id->lo, h->files_level);
+    if (h->files_lack_id) *id = (struct dun_id){0, 0};
+    if (h->level_max == FORMAT_LEVEL_NONE && !h->serves_old_levels) return;
+    if (h->level_max != FORMAT_LEVEL_NONE) n->local.state.level_max = h->level_max;
+    n->local.state.serves_old_levels = h->serves_old_levels;
     members_announce(&n->peers);
 }
 
@@ -149,7 +153,7 @@ static void begin_life(struct host *h, bool discard)
     if (h->file.directory) open_files(h, &c, discard);
     e = node_create(&h->node, &c, why, sizeof why);
     DUN_ASSERT(e == DUN_OK);
-    imitate_earlier_release(h);
+    imitate_other_release(h);
     if (h->journal != NULL) write_all_due(h);
 }
 

@@ -38,9 +38,11 @@ struct host {
     char gossip[24], replication[24];
     uint64_t boot, wall_ahead_ms;
     bool frozen; /* it takes no step, and its packets wait */
-    /* These two apply from the next start on. */
-    uint32_t level_max;         /* unless 0, it runs the release with this format level */
-    bool files_lack_id;         /* it reads them as if they had disk format 1 */
+    /* These four apply from the next start on. */
+    uint32_t level_max;     /* unless 0, it runs the release with this format level */
+    bool serves_old_levels; /* it gossips as a release up to 0.5.0 does */
+    uint32_t files_level;   /* unless 0, it reads its files as if they were founded at this level */
+    bool files_lack_id;     /* it reads its files as if they had disk format 1 */
     bool restored, from_backup; /* as in struct journal_config, for the next start only */
     uint32_t restarts;          /* that the node asked for */
     uint64_t slower_ms;         /* that its disk adds to each batch */

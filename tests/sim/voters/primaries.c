@@ -51,7 +51,6 @@ static void publish_until_settled(struct world *w, uint32_t voters)
     }
 }
 
-/* A voter of release 0.4.0 acts like one that wants them spread. */
 static void switch_live(struct world *w)
 {
     const char *hosts = start_voters(w, false, world_draw(w, 2) == 0);

@@ -30,8 +30,6 @@ bool sim_change_beside_hung_disk(bool trace);
 bool sim_change_before_hang_shows(bool trace);
 bool sim_hung_majority(bool trace);
 bool sim_second_disk_stalls(bool trace);
-bool sim_old_tool_undoes(bool trace);
-bool sim_old_tool_ignores_cancel(bool trace);
 
 /* primaries.c */
 bool sim_primaries_switch_live(bool trace);

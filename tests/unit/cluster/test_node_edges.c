@@ -285,7 +285,7 @@ static void a_peer_of_another_version_is_named(void **state)
     struct wire_header h = header(t);
     struct dun_buf b = {0};
     wire_write_header(&b, &h);
-    assert_int_equal(b.data[0], WIRE_VERSION_OLDEST); /* msgpack: a small number is itself */
+    assert_int_equal(b.data[0], WIRE_VERSION); /* msgpack: a small number is itself */
     b.data[0] = WIRE_VERSION + 1;
     assert_int_equal(packet(t, 0, "n2", 2, &b), DUN_E_VERSION);
     assert_int_equal(mismatches, 1);

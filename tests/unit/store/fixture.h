@@ -235,6 +235,28 @@ static inline struct dun_buf fx_snapshot(struct store *s, uint32_t group)
     return b;
 }
 
+/* Such a chunk as disk format 3 has it: without backlogs, and without the records of ghosts. */
+static inline struct dun_buf fx_old_snapshot(struct store *s, uint32_t group)
+{
+    enum { GHOST = 9 }; /* the kind of a SESSION record; see store/sessions/table_stream.c */
+    struct dun_buf all = fx_snapshot(s, group), old = {0};
+    struct mp_reader r = mp_reader(dun_slice(all.data, all.len - STORE_CHECKSUM_ENCODED_SIZE));
+    while (!mp_at_end(&r)) {
+        const uint8_t *start = r.p;
+        uint64_t type = mp_read_uint(&r);
+        struct mp_reader fields = r;
+        mp_skip(&r);
+        assert_true(mp_ok(&r));
+        bool is_ghost = type == STORE_RECORD_SESSION && mp_read_array(&fields, UINT32_MAX) != 0 &&
+                        mp_read_uint(&fields) == GHOST;
+        if (type != STORE_RECORD_OWED && type != STORE_RECORD_LACK && !is_ghost)
+            dun_buf_add(&old, start, (size_t)(r.p - start));
+    }
+    dun_buf_deinit(&all);
+    store_checksum_append(&old, 0);
+    return old;
+}
+
 /* Replaces a group by such a chunk. Errors: as store_stream_in_add(); nothing changed. */
 static inline dun_err fx_restore(struct store *s, uint32_t group, struct dun_slice snapshot)
 {

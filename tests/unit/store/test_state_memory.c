@@ -272,7 +272,6 @@ static void a_value_goes_to_its_last_writer_unless_that_is_refused(void **state)
 static void without_a_limit_an_operation_acts_as_in_release_0_4(void **state)
 {
     struct sx *x = *state;
-    store_allow_state_users(x->twin, true);
     x->limit.bytes_max = 0;
     x->state_full = true;
     die_with_will(x, 1, 8);
@@ -305,9 +304,6 @@ static void the_largest_users_are_listed_in_order(void **state)
 static void use_own_limit(struct sx *x)
 {
     struct store_publish_options o = {.fence.has_commands = true};
-    store_allow_state_users(x->store, false);
-    assert_false(store_state_stamp(x->store, 0, &o));
-    store_allow_state_users(x->store, true);
     assert_true(store_state_stamp(x->store, 0, &o));
     x->limit = o.fence.limit;
 }
@@ -327,8 +323,6 @@ static void the_common_user_is_one_among_the_others(void **state)
     expect_room_for_others(x);
     struct store_state_users users = users_of(x->store);
     assert_true(users.at[0].is_refused && users.at[1].is_refused && !users.at[2].is_refused);
-    store_allow_state_users(x->store, false);
-    assert_true(users_of(x->store).at[2].is_refused);
 }
 
 static void a_burst_of_common_values_locks_nobody_out(void **state)

@@ -150,11 +150,6 @@ static const struct hub_member *fx_member(void *ctx, struct dun_slice name)
         &(struct hub_status){.members = f->members, .member_count = f->member_count}, name);
 }
 
-static uint32_t fx_format_level(void *ctx)
-{
-    return ((const struct fx *)ctx)->node.change.level;
-}
-
 static void fx_report(void *ctx, const char *name, struct dun_buf *out)
 {
     const struct fx *f = ctx;
@@ -286,7 +281,6 @@ static inline void fx_init(struct fx *f, bool insecure, size_t memory_max)
                           .change_voters = fx_change_voters,
                           .status = fx_status,
                           .member = fx_member,
-                          .format_level = fx_format_level,
                           .report = fx_report,
                           .cast = fx_cast};
     hub_init(&f->hub, &f->options, f->store, &ops, 3, 7);

@@ -84,8 +84,7 @@ bool relay_confirm(struct session *s, struct dun_slice peer, const uint8_t key[R
     struct dun_buf b = {0};
     const struct hub_member *to =
         relay_find(h, key) == NULL ? h->ops.member(h->ops.ctx, peer) : NULL;
-    if (to == NULL || !format_is_allowed(FORMAT_RELAY_ASK, h->ops.format_level(h->ops.ctx)))
-        return false;
+    if (to == NULL) return false;
     bus_begin(&b, BUS_RELAY_ASK);
     mp_write_bytes(&b, dun_slice(key, RELAY_KEY_BYTES));
     mp_write_uint(&b, request_begin(s, BUS_RELAY_TAKEN, CONFIRM_MS, done));

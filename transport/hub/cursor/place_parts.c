@@ -159,7 +159,7 @@ static enum subscribe_step after_layout(struct subscribe *sb, const struct log_p
         return take_layout(sb);
     return refuse(
         sb, DUN_E_IO,
-        "this edge's voter does not offer the pattern; upgrade it, or give it allow_wildcards");
+        "this edge's voter does not offer the pattern; give it allow_wildcards");
 }
 
 static enum subscribe_step begin(struct subscribe *sb)

@@ -123,8 +123,6 @@ static void on_ready(struct waiter *w, bool ok, const struct log_page *part)
     struct listing *l = DUN_CONTAINER(w, struct listing, waiter);
     if (!ok || l->s->phase != SESSION_OPEN)
         finish(l, DUN_E_STALE);
-    else if (part != NULL && part->position.seq != VALUE_LIST_SEQ)
-        finish(l, DUN_E_VERSION);
     else if (part == NULL || take_group(l, part))
         read_groups(l, part == NULL);
 }

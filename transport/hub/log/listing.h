@@ -12,8 +12,7 @@
 const struct hub_namespace *listing_namespace(const struct hub *h, struct dun_slice text);
 
 /* @page has no holes. If it is partial, @rest asks for the next one. Both are borrowed.
- * Errors, in the page: DUN_E_VERSION this edge's voter has release 0.3.0; DUN_E_IO the feed is not read
- * yet; any other is temporary. */
+ * Errors, in the page: DUN_E_IO the feed is not read yet; any other is temporary. */
 typedef void (*listing_done_fn)(struct session *s, const struct log_page *page,
                                 const struct value_list *rest);
 /* Calls @done now or later, unless the session ends first. @list is copied. */

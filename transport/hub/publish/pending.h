@@ -18,7 +18,7 @@ dun_err pending_barrier(struct hub *h, uint32_t group) DUN_MUST_USE;
 /* Removes the history of a replicated channel at all peers. Its position stays. */
 dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel) DUN_MUST_USE;
 /* Deletes the last value of @channel (store/deletion.h). @s may be NULL. The reply is a duplicate if there
- * was no value, and DUN_E_VERSION if the cluster is not upgraded.
+ * was no value.
  * @partition is empty, or the decimal number of the Kafka partition that holds the value. */
 dun_err pending_delete(struct hub *h, struct session *s, struct dun_slice channel,
                        struct dun_slice partition) DUN_MUST_USE;

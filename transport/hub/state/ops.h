@@ -68,9 +68,8 @@ struct hub_ops {
      * Errors: DUN_E_OVERLOADED. */
     dun_err (*submit)(void *ctx, uint64_t cookie, const struct hub_publish *p);
     void (*status)(void *ctx, struct hub_status *out);
-    /* Two parts of that status, at a fraction of its cost. `member` is as hub_live_member(). */
+    /* As hub_live_member() of that status, at a fraction of its cost. */
     const struct hub_member *(*member)(void *ctx, struct dun_slice name);
-    uint32_t (*format_level)(void *ctx);
     /* Appends what the peer @name has said of itself, a JSON object; nothing if it is silent. */
     void (*report)(void *ctx, const char *name, struct dun_buf *out);
     /* May clients see the logs? Then all in them is committed. False while the peer starts. Ask

@@ -29,10 +29,9 @@ static void read_statuses(struct routes *all, struct route_status out[ROUTES_MAX
 static void report(void *ctx, size_t room, struct dun_buf *out)
 {
     struct routes *all = ctx;
-    const struct route_host *host = all->shared.host;
     struct route_status statuses[ROUTES_MAX];
     read_statuses(all, statuses);
-    route_status_write(all->shared.table, statuses, host->peer(host->ctx).needs_upgrade, room, out);
+    route_status_write(all->shared.table, statuses, room, out);
 }
 
 static void metrics(void *ctx, struct dun_buf *out)

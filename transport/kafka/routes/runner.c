@@ -253,8 +253,7 @@ static void *run(void *arg)
         atomic_store(&s->topics.at[r->index].is_wanted, r->route->is_direct || !peer.is_edge);
         now = (struct route_moment){.now_ms = dun_clock_mono_ms(),
                                     .wall_ms = dun_clock_wall_ms(),
-                                    .may_hold = peer.may_hold,
-                                    .needs_upgrade = peer.needs_upgrade};
+                                    .may_hold = peer.may_hold};
         now.reaches_kafka = route_topics_reach_kafka(&s->topics, now.now_ms,
                                                      r->holder.holds ? KEEP_WITHOUT_KAFKA_MS
                                                                      : TAKE_WITHOUT_KAFKA_MS);

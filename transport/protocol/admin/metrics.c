@@ -65,7 +65,7 @@ static const struct prom_row metrics[] = {
      AT(node.change.file_differs), PROM_ONE},
     {"cluster_upgraded",
      "1 when the cluster has switched to the newest data formats (see dunlin cluster upgrade), and "
-     "this peer holds all its data in those formats.",
+     "this peer has the state of every group.",
      AT(node.change.upgraded), PROM_ONE},
     {"seals_total",
      "Times that a replication group changed its list of voters. This happens when you change the "

@@ -176,12 +176,9 @@ static void write_certificate(struct json_obj *report, const struct hub_tls *tls
 
 static void write_mqtt(struct json_obj *report, const struct hub_status *st)
 {
-    uint32_t level = st->node.change.level; /* A peer that has just started may not know it. */
     struct json_obj o = json_obj_object(report, "mqtt");
     json_obj_u64_always(&o, "clients", st->counters[COUNTER_MQTT_CLIENTS]);
     if (!st->node.edge.cached) json_obj_u64_always(&o, "sessions", st->store.sessions);
-    json_obj_bool(&o, "needs_upgrade",
-                  level != FORMAT_LEVEL_NONE && !format_is_allowed(FORMAT_SESSIONS, level));
     json_obj_end(&o);
 }
 

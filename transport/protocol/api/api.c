@@ -116,7 +116,7 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
     e = json_array(dun_buf_view(&s->extra->backlog), &call->commands);
     DUN_ASSERT(e == DUN_OK);
     call->batch = true;
-    if (batch.halt) call->halt = api_halt_create(s->hub);
+    if (batch.halt) call->halt = dun_calloc(1, sizeof *call->halt);
     call->pipeline = batch.pipeline;
     call->transport = false; /* one status cannot speak for all */
     call->http.go_on = run_batch;

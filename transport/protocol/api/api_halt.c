@@ -2,15 +2,7 @@
 #include "transport/protocol/api/api_halt.h"
 
 #include "base/alloc.h"
-#include "cluster/format.h"
 #include "transport/hub/options.h"
-
-struct api_halt *api_halt_create(const struct hub *h)
-{
-    struct api_halt *halt = dun_calloc(1, sizeof *halt);
-    halt->has_chains = format_is_allowed(FORMAT_CHAINS, h->ops.format_level(h->ops.ctx));
-    return halt;
-}
 
 void api_halt_destroy(struct api_halt *halt)
 {
@@ -36,24 +28,22 @@ struct api_lane *api_halt_lane(struct api_halt *halt, const struct hub *h, struc
     return lane;
 }
 
-bool api_halt_chain(const struct api_halt *halt, const struct hub *h, const struct api_lane *lane,
-                    struct hub_publish *p)
+bool api_halt_chain(const struct hub *h, const struct api_lane *lane, struct hub_publish *p)
 {
     if (lane->has_failed) return false;
     const struct hub_namespace *ns = hub_ns(h, p->channel);
     if (ns == NULL || ns->source != HUB_SOURCE_CLUSTER) return true;
     if (lane->is_under_way && !lane->is_chained) return false;
     /* The first of a chain needs the mark only if its version could keep its key out of the store. */
-    p->options.chain.is_set = lane->is_under_way || (halt->has_chains && p->options.version != 0);
+    p->options.chain.is_set = lane->is_under_way || p->options.version != 0;
     if (lane->is_under_way) p->options.chain.after = lane->last;
     return true;
 }
 
-void api_halt_submitted(const struct api_halt *halt, struct api_lane *lane,
-                        const struct hub_publish *p)
+void api_halt_submitted(struct api_lane *lane, const struct hub_publish *p)
 {
     lane->is_under_way = true;
-    lane->is_chained = halt->has_chains && p->key.len != 0;
+    lane->is_chained = p->key.len != 0;
     if (lane->is_chained) lane->last = store_key_id(p->channel, p->key);
 }
 

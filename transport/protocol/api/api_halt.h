@@ -16,18 +16,14 @@ struct api_lane { /* what a batch knows of one channel */
 struct api_halt {
     struct dun_map lanes;
     struct api_lane *current; /* of the publish that is answered next; may be NULL */
-    bool has_chains;          /* the cluster is upgraded */
 };
 
-struct api_halt *api_halt_create(const struct hub *h);
 void api_halt_destroy(struct api_halt *halt); /* takes NULL */
 struct api_lane *api_halt_lane(struct api_halt *halt, const struct hub *h,
                                struct dun_slice channel);
 /* Puts @p into the chain of @lane. Returns false if it must wait for the lane's results instead. */
-bool api_halt_chain(const struct api_halt *halt, const struct hub *h, const struct api_lane *lane,
-                    struct hub_publish *p);
-void api_halt_submitted(const struct api_halt *halt, struct api_lane *lane,
-                        const struct hub_publish *p);
+bool api_halt_chain(const struct hub *h, const struct api_lane *lane, struct hub_publish *p);
+void api_halt_submitted(struct api_lane *lane, const struct hub_publish *p);
 /* Records the result of the current publish. */
 void api_halt_answered(struct api_halt *halt, bool has_failed);
 

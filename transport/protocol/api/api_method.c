@@ -146,9 +146,9 @@ bool api_method_publish_beside(struct session *s, struct dun_slice body)
     }
     struct hub_publish p = convert_publish(h, &q);
     struct api_lane *lane = call->halt != NULL ? api_halt_lane(call->halt, h, p.channel) : NULL;
-    if (lane != NULL && !api_halt_chain(call->halt, h, lane, &p)) return false;
+    if (lane != NULL && !api_halt_chain(h, lane, &p)) return false;
     if (!broadcast_submit_one(s, call->count, &p)) return false;
-    if (lane != NULL) api_halt_submitted(call->halt, lane, &p);
+    if (lane != NULL) api_halt_submitted(lane, &p);
     call->outcomes[call->count].lane = lane;
     call->count++;
     call->outstanding++;

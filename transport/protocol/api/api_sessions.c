@@ -2,7 +2,6 @@
 #include "transport/protocol/api/api_sessions.h"
 
 #include "base/alloc.h"
-#include "cluster/format.h"
 #include "store/pattern.h"
 #include "store/sessions/list.h"
 #include "transport/codec/base64.h"
@@ -309,10 +308,7 @@ dun_err api_sessions_usage(struct session *s, struct dun_slice body, struct api_
 
 static void send_removal_error(struct session *s, dun_err e)
 {
-    if (e == DUN_E_VERSION)
-        api_call_error(s, CMD_ERR_NOT_AVAILABLE,
-                       "the cluster has no sessions until you run `dunlin cluster upgrade`");
-    else if (e == DUN_E_UNREADY)
+    if (e == DUN_E_UNREADY)
         api_call_unready(s);
     else
         api_call_error(s, convert_error(e),
@@ -387,14 +383,6 @@ dun_err api_sessions_prune(struct session *s, struct dun_slice body, struct api_
     if (q.user.data == NULL || q.offline_s == ANY_AGE)
         return api_deny(why, CMD_ERR_BAD_REQUEST,
                         "user and offline_s are required; an empty user means anonymous clients");
-    uint32_t level = s->hub->ops.format_level(s->hub->ops.ctx);
-    if (level == FORMAT_LEVEL_NONE) {
-        api_call_unready(s);
-        return DUN_OK;
-    }
-    if (!format_is_allowed(FORMAT_PRUNE, level))
-        return api_deny(why, CMD_ERR_NOT_AVAILABLE,
-                        "a removal by age needs format level 3; run `dunlin cluster upgrade`");
     struct session_list list = {.user = q.user, .offline_s = q.offline_s, .from = q.from};
     api_call(s)->http.replied = on_pruned;
     submit_removal(s, session_prune_entry(&list, q.dry_run));

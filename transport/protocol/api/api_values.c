@@ -77,10 +77,6 @@ static void send_page(struct session *s, const struct log_page *page, const stru
     if (page->err == DUN_OK) {
         write_result(s->hub, api_call_body(s), page, rest, names_only);
         api_call_answer(s, 200);
-    } else if (page->err == DUN_E_VERSION) {
-        api_call_error(s, CMD_ERR_NOT_AVAILABLE,
-                       "this edge's voter runs an older release, which cannot list values; upgrade "
-                       "the voters");
     } else if (rest->fed) {
         api_call_unavailable(s,
                              "refused: the topic has not been read yet, or cannot be; try again, "
@@ -114,10 +110,6 @@ static void end_removal(struct session *s)
     if (e == DUN_OK) {
         dun_buf_slice(api_call_body(s), dun_buf_view(&call->removal.result));
         api_call_answer(s, 200);
-    } else if (e == DUN_E_VERSION) {
-        api_call_error(s, CMD_ERR_NOT_AVAILABLE,
-                       "the cluster is not upgraded; run `dunlin cluster upgrade`, or use "
-                       "history_remove, which also erases a channel's history");
     } else {
         snprintf(
             detail, sizeof detail,

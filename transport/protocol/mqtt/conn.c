@@ -134,8 +134,7 @@ static void write_leave(const struct mqtt_conn *c, enum session_reason reason, s
         rules_stall_dates_end(mqtt_worker_stall_age(mqtt_worker_of(h), c->heard_ms));
     bool may_return = is_ended_by_peer(h, reason);
     bool may_be_late = may_return || stall_ms != 0;
-    const struct session_entry e = {.type = mqtt_worker_of(h)->has_windows ? SESSION_LEAVE
-                                                                           : SESSION_DETACH,
+    const struct session_entry e = {.type = SESSION_LEAVE,
                                     .conn = c->node.hash,
                                     .flags = (c->keeps_will ? SESSION_WITH_WILL : 0U) |
                                              (c->has_new_expiry ? SESSION_NEW_EXPIRY : 0U),
@@ -214,8 +213,6 @@ void mqtt_conn_fail(struct mqtt_conn *c, dun_err e)
 {
     struct mqtt_problem problem = {e == DUN_E_OVERLOADED ? MQTT_BUSY : MQTT_UNAVAILABLE,
                                    dun_err_text(e)};
-    if (e == DUN_E_VERSION)
-        problem.why = "MQTT needs an upgraded cluster; run `dunlin cluster upgrade`";
     if (e == DUN_E_CONFLICT)
         problem.why =
             "the session has gone to another connection, or an earlier publish has failed";

@@ -117,8 +117,7 @@ static void prepare_attach(struct mqtt_conn *c, const struct mqtt_connect *p, st
                               .client = dun_blob_text(c->client),
                               .will = will};
     /* A client whose peer has closed its connection may return before the store knows that. */
-    if (s->hub->options->mqtt.will_grace_s != 0 && mqtt_worker_of(s->hub)->has_windows)
-        e.flags |= SESSION_CANCELS_WILL;
+    if (s->hub->options->mqtt.will_grace_s != 0) e.flags |= SESSION_CANCELS_WILL;
     session_entry_write(&mqtt_work(c)->takeover, &e);
     c->awaits_session = true;
     c->state = MQTT_ATTACHING;
@@ -218,8 +217,7 @@ static void write_announce(const struct mqtt_conn *c, struct dun_buf *out)
     const char *topic = c->session->hub->options->mqtt.events_topic;
     char name[DUN_CHANNEL_MAX];
     struct session_entry e = {.type = SESSION_ANNOUNCE};
-    if (topic != NULL && mqtt_worker_of(c->session->hub)->has_windows &&
-        mqtt_channel_of(c, dun_slice_str(topic), name, &e.filter))
+    if (topic != NULL && mqtt_channel_of(c, dun_slice_str(topic), name, &e.filter))
         session_entry_write(out, &e);
 }
 
@@ -243,7 +241,7 @@ static void submit_attach(struct mqtt_conn *c, enum claim claim)
         e.will = dun_slice("", 0);
         e.expiry_s = c->expiry_s = 0;
         c->is_expiry_cut = c->asked_expiry;
-    } else if (w->obstacle != SESSION_IN_USE && w->attempts < ATTEMPTS_MAX) {
+    } else if (w->attempts < ATTEMPTS_MAX) {
         e.type = SESSION_REPLACE;
         e.conn = w->obstacle;
     }

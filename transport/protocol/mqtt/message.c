@@ -21,16 +21,6 @@ static void write_tags(struct dun_buf *b, const struct mqtt_conn *c, const struc
     mqtt_write_forwarded(b, m->properties);
 }
 
-/* Only Kafka gets the names of a publisher, so they take memory only in messages that go there. */
-static bool keeps_sender(const struct mqtt_conn *c, const struct mqtt_message *m, bool is_will,
-                         struct dun_slice channel)
-{
-    struct hub *h = c->session->hub;
-    const struct route_table *routes = h->options->mqtt.routes;
-    if (mqtt_worker_of(h)->has_windows) return route_table_exports(routes, channel);
-    return !is_will && mqtt_may_go_direct(m) && route_table_find_direct(routes, channel) != NULL;
-}
-
 bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_message *m, bool is_will,
                              char name[DUN_CHANNEL_MAX], struct publish_request *out,
                              struct mqtt_problem *problem)
@@ -47,10 +37,11 @@ bool mqtt_message_to_publish(const struct mqtt_conn *c, const struct mqtt_messag
     p->options.value_ttl_ms = m->has_expiry ? store_envelope_value_ttl_ms(m->expiry_s) : 0;
     p->data = deletes ? dun_slice_str(STORE_DELETION_DATA) : m->payload;
     bool has_channel = mqtt_channel_of(c, m->topic, name, &p->channel);
-    write_tags(
-        b, c, m,
-        (is_will ? STORE_ENVELOPE_WILL : 0) |
-            (has_channel && keeps_sender(c, m, is_will, p->channel) ? STORE_ENVELOPE_SENDER : 0));
+    /* Only Kafka gets the names of a publisher, so they take memory only in messages that go there. */
+    bool keeps_sender =
+        has_channel && route_table_exports(c->session->hub->options->mqtt.routes, p->channel);
+    write_tags(b, c, m,
+               (is_will ? STORE_ENVELOPE_WILL : 0) | (keeps_sender ? STORE_ENVELOPE_SENDER : 0));
     size_t tags_len = b->len;
     if (p->data.len == 0 || json_check(p->data) != DUN_OK) {
         dun_buf_byte(b, PAYLOAD_MARK);

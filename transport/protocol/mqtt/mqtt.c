@@ -52,7 +52,7 @@ static bool on_pingreq(struct mqtt_conn *c)
     (void)sub_advance_idle(c->session);
     /* An old position looks like a loss once idle channels are dropped, unless snapshots have its backlog. */
     DUN_LIST_EACH (ms, &c->subs, const struct mqtt_sub, in_conn) {
-        if (mqtt_worker_of(c->session->hub)->has_windows && !mqtt_sub_is_shared(ms)) break;
+        if (!mqtt_sub_is_shared(ms)) break;
         if (ms->position != NULL) mqtt_position_touch(ms->position);
     }
     session_charge(c->session, (size_t)c->sub_count * WORK_COMMAND);

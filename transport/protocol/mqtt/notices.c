@@ -1,7 +1,6 @@
 /* transport/protocol/mqtt/notices.c: see the header. */
 #include "transport/protocol/mqtt/notices.h"
 
-#include "cluster/format.h"
 #include "transport/protocol/mqtt/connect.h"
 #include "transport/protocol/mqtt/deliver.h"
 #include "transport/protocol/mqtt/subscribe.h"
@@ -14,12 +13,6 @@ static uint64_t draw_id(void)
     uint64_t id;
     randombytes_buf(&id, sizeof id);
     return id | 1;
-}
-
-static void learn_level(struct mqtt_worker *w)
-{
-    const struct hub_ops *ops = &w->session->hub->ops;
-    w->has_windows = format_is_allowed(FORMAT_WINDOWS, ops->format_level(ops->ctx));
 }
 
 /* ---- the cursor ---- */
@@ -38,7 +31,6 @@ static void started(struct session *s, struct sub *cursor, const struct sub_star
         drop_cursor(w); /* the timer tries again */
         return;
     }
-    learn_level(w); /* A restore may have lowered it. */
     DUN_MAP_EACH (c, &w->conns, struct mqtt_conn, node)
         session_wake(c->session);
 }
@@ -87,7 +79,6 @@ static void take_notice(struct mqtt_worker *w, const struct session_entry *e)
 {
     struct mqtt_conn *c = DUN_ITEM(dun_map_get(&w->conns, e->conn), struct mqtt_conn, node);
     if (e->type == SESSION_RETIRED) w->missed = true;
-    w->has_windows |= e->type >= SESSION_SAVE_WINDOW;
     if (c == NULL || c->state == MQTT_LEAVING || c->session->phase != SESSION_OPEN) return;
     if (e->type == SESSION_TAKEN_OVER || e->type == SESSION_REMOVED) {
         struct mqtt_problem problem = {MQTT_TAKEN_OVER, "another connection has this client id"};
@@ -144,7 +135,7 @@ static void replied(struct session *s, uint32_t tag, const struct node_reply *r)
         bool is_save = e.type == SESSION_SAVE || e.type == SESSION_SAVE_WINDOW;
         if (is_save && e.flags == 0 && --c->saves == 0 && !mqtt_subs_are_settled(c))
             session_wake(c->session);
-        if (e.type == SESSION_DETACH || e.type == SESSION_LEAVE)
+        if (e.type == SESSION_LEAVE)
             mqtt_conn_close(c, (struct mqtt_problem){0});
         else if (e.type == SESSION_SAVE_OFFERED && (e.flags & SESSION_RETURNS) != 0 &&
                  c->state == MQTT_CONNECTED)
@@ -158,7 +149,6 @@ static void timer(struct session *s)
     struct mqtt_worker *w = s->state;
     /* A position that stood still would meet the marks of dropped channels, and look like a loss. */
     (void)sub_advance_idle(s);
-    if (!w->has_windows) learn_level(w);
     (void)mqtt_worker_check_stall(w);
     mqtt_positions_save(w);
     mqtt_worker_flush(w, true);

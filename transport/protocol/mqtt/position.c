@@ -257,36 +257,27 @@ static size_t list_windows(const struct mqtt_position *p, struct dun_buf *window
 
 static void save_slots(struct mqtt_position *p, bool leaves, struct dun_buf *commands)
 {
-    const bool has_windows = worker_of(p)->has_windows;
-    uint64_t before[SESSION_SLOTS] = {0};
     struct dun_buf windows[SESSION_SLOTS] = {0};
-    if (has_windows) (void)list_windows(p, windows);
-    DUN_LIST_EACH (sent, &p->sent, const struct mqtt_sent, in_position)
-        if (!has_windows && before[session_slot_of(sent->delivery.offset)] == 0)
-            before[session_slot_of(sent->delivery.offset)] = sent->before;
+    (void)list_windows(p, windows);
     for (uint32_t i = 0; i < SESSION_SLOTS; i++) {
         struct mqtt_slot *slot = &p->slots[i];
         fix_slot(p, slot);
-        uint64_t seq = before[i] != 0 ? before[i] : slot->seq;
         bool is_free = slot->state == MQTT_SLOT_FREE;
-        bool returns = leaves || (slot->state == MQTT_SLOT_RECALLED &&
-                                  (has_windows || slot->unacknowledged == 0));
+        bool returns = leaves || slot->state == MQTT_SLOT_RECALLED;
         /* A later command could overtake a return that is still queued, so each one repeats that. */
-        bool is_news =
-            returns || (!is_free && seq != slot->saved) || (has_windows && slot->has_changed);
+        bool is_news = returns || (!is_free && slot->seq != slot->saved) || slot->has_changed;
         if (is_news && slot->lease != 0) {
-            session_entry_write(commands,
-                                &(struct session_entry){
-                                    .type = has_windows ? SESSION_SAVE_OFFERED : SESSION_SAVE_SLOT,
-                                    .conn = p->conn,
-                                    .id = p->id,
-                                    .slot = i,
-                                    .lease = slot->lease,
-                                    .seq = seq,
-                                    .sent_to = slot->seq,
-                                    .flags = returns || is_free ? SESSION_RETURNS : 0,
-                                    .window = dun_buf_view(&windows[i])});
-            slot->saved = seq;
+            session_entry_write(
+                commands, &(struct session_entry){.type = SESSION_SAVE_OFFERED,
+                                                  .conn = p->conn,
+                                                  .id = p->id,
+                                                  .slot = i,
+                                                  .lease = slot->lease,
+                                                  .seq = slot->seq,
+                                                  .sent_to = slot->seq,
+                                                  .flags = returns || is_free ? SESSION_RETURNS : 0,
+                                                  .window = dun_buf_view(&windows[i])});
+            slot->saved = slot->seq;
         }
         slot->has_changed = false;
         if (returns) slot->state = MQTT_SLOT_FREE;
@@ -302,8 +293,8 @@ void mqtt_position_save(struct mqtt_position *p, bool leaves, struct dun_buf *co
     dun_list_remove(&p->in_unsaved);
     if (p->is_shared) return;
     struct dun_buf window = {0};
-    bool has_window = worker_of(p)->has_windows && RULE(RESUME_SKIPS_ACKNOWLEDGED) &&
-                      list_windows(p, &window) <= SESSION_WINDOW_MAX;
+    bool has_window =
+        RULE(RESUME_SKIPS_ACKNOWLEDGED) && list_windows(p, &window) <= SESSION_WINDOW_MAX;
     struct session_entry e = present_entry(p, has_window ? SESSION_SAVE_WINDOW : SESSION_SAVE);
     e.sent_to = later(p->sub->passed, p->done_to);
     e.window = dun_buf_view(&window);
@@ -370,7 +361,6 @@ void mqtt_position_sent(struct mqtt_position *p, struct mqtt_sent *sent)
     sent->position = p;
     dun_list_append(&p->sent, &sent->in_position);
     p->values_sent += sent->delivery.is_value;
-    if (p->is_shared) p->slots[session_slot_of(sent->delivery.offset)].unacknowledged++;
     note_change(p, sent->delivery.offset);
 }
 
@@ -378,16 +368,11 @@ void mqtt_position_acknowledged(struct mqtt_sent *sent)
 {
     struct mqtt_position *p = sent->position;
     struct mqtt_worker *w = worker_of(p);
-    struct mqtt_slot *slot =
-        p->is_shared ? &p->slots[session_slot_of(sent->delivery.offset)] : NULL;
     bool is_newest = dun_list_last(&p->sent) == &sent->in_position;
     dun_list_remove(&sent->in_position);
     p->values_sent -= sent->delivery.is_value;
     note_change(p, sent->delivery.offset);
-    if (slot != NULL && --slot->unacknowledged == 0 && slot->state == MQTT_SLOT_RECALLED) {
-        save_connection(mqtt_conn(p->session));
-    } else if ((is_newest || dun_list_empty(&p->sent)) &&
-               w->prompt_saves < PROMPT_SAVES_PER_SECOND) {
+    if ((is_newest || dun_list_empty(&p->sent)) && w->prompt_saves < PROMPT_SAVES_PER_SECOND) {
         w->prompt_saves++;
         save_connection(mqtt_conn(p->session));
     }
@@ -456,7 +441,7 @@ void mqtt_position_recall(struct mqtt_position *p, const struct session_entry *e
 void mqtt_position_set_busy(struct mqtt_position *p, bool is_busy)
 {
     struct dun_buf command = {0};
-    if (is_busy == mqtt_position_is_busy(p) || !worker_of(p)->has_windows) return;
+    if (is_busy == mqtt_position_is_busy(p)) return;
     session_entry_write(&command, &(struct session_entry){.type = SESSION_BUSY,
                                                           .conn = p->conn,
                                                           .id = p->id,

@@ -1,13 +1,12 @@
 /* transport/protocol/mqtt/position.h: a subscription, and the position that the store keeps for it.
  * Only the subscriptions of a persistent session, and the members of shares, have such a position.
- * (1) A saved position lies before the oldest message that the client has not acknowledged. With
- *     FORMAT_WINDOWS, it also lists all such messages, and a resume repeats only those.
+ * (1) A saved position lies before the oldest message that the client has not acknowledged. It
+ *     also lists all such messages, and a resume repeats only those.
  * (2) One command saves all positions of a connection. Otherwise a resume could repeat a message without
  *     the later one of another subscription.
  * (3) A member of a share has one position for each slot that it holds. Its cursor is never ahead of a
  *     message that it has yet to offer for one of them.
- * (4) A recalled slot is returned at once, and the member keeps what it was sent. Without FORMAT_WINDOWS,
- *     it is returned after its last acknowledgement. */
+ * (4) A recalled slot is returned at once, and the member keeps what it was sent. */
 #ifndef DUN_TRANSPORT_PROTOCOL_MQTT_POSITION_H
 #define DUN_TRANSPORT_PROTOCOL_MQTT_POSITION_H
 
@@ -52,7 +51,6 @@ struct mqtt_slot {
     uint64_t seq;
     uint64_t sent_to, lease; /* as in store/sessions/state.h */
     uint64_t saved;
-    uint16_t unacknowledged;
     bool has_changed; /* its unacknowledged messages are not those that were saved */
     enum { MQTT_SLOT_FREE, MQTT_SLOT_HELD, MQTT_SLOT_RECALLED } state;
 };

@@ -118,10 +118,10 @@ void mqtt_request_replied(struct mqtt_conn *c, uint32_t tag, dun_err e)
         if (e == DUN_E_STATE_FULL && mqtt_is_refusal(c, e, &problem))
             refuse_new(c, r, problem);
         else if (e == DUN_E_FULL)
-            mqtt_conn_refuse(c, dun_slice("", 0),
-                             (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
-                                                   "a share may have at most 1,024 members; from "
-                                                   "format level 3, absent ones do not count"});
+            mqtt_conn_refuse(
+                c, dun_slice("", 0),
+                (struct mqtt_problem){MQTT_QUOTA_EXCEEDED,
+                                      "a share may have at most 1,024 connected members"});
         else if (e != DUN_OK)
             mqtt_conn_fail(c, e);
     }

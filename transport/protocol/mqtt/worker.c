@@ -102,8 +102,8 @@ struct dun_buf mqtt_worker_replied(struct mqtt_worker *w, uint32_t tag, dun_err 
 {
     struct dun_buf done = w->batches[tag].commands;
     w->batches[tag].in_flight = false;
-    /* A cluster that is not upgraded has no sessions. After other errors, the timer tries again. */
-    if (e != DUN_OK && e != DUN_E_VERSION) return (struct dun_buf){0};
+    if (e != DUN_OK) /* The timer tries again. */
+        return (struct dun_buf){0};
     w->batches[tag].commands = (struct dun_buf){0};
     if (w->commands.len != 0) session_wake(w->session);
     return done;

@@ -21,7 +21,6 @@ struct mqtt_worker {
     uint64_t id;        /* names its channel of notices; it takes another after it has missed one */
     struct sub *cursor; /* in that channel; NULL: it has none now */
     bool missed;        /* it may have missed a notice */
-    bool has_windows;   /* the cluster is known to have FORMAT_WINDOWS */
     struct dun_buf notices;        /* of struct store_msg *, each with a reference */
     struct dun_map conns;          /* those that have logged in and not ended, by id */
     struct dun_map subs;           /* of all connections */

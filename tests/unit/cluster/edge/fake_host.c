@@ -107,10 +107,8 @@ static void host_send(struct edge_host *h, const struct edge_peer *to,
                       const struct edge_header *head, struct dun_slice frames)
 {
     struct fake_packet *p = dun_calloc(1, sizeof *p);
-    struct edge_header announced = *head;
-    announced.features |= (uint64_t)fake_of(h)->level_max << EDGE_LEVEL_SHIFT;
     p->to = *to;
-    edge_write_header(&p->bytes, &announced);
+    edge_write_header(&p->bytes, head);
     dun_buf_slice(&p->bytes, frames);
     dun_slist_append(&fake_of(h)->packets, &p->link);
 }

@@ -48,7 +48,6 @@ struct fake_host {
     uint64_t applied[DUN_GROUPS_MAX]; /* the last op of each group */
     uint64_t clocks_ms[DUN_GROUPS_MAX];
     uint64_t requests[DUN_GROUPS_MAX]; /* the last barrier submitted to each group */
-    uint32_t level_max;                /* the format level that its packets announce */
     bool refuses_barriers;
     dun_err forward_error;
 };

@@ -197,7 +197,7 @@ static inline struct edge_header header_up(void)
                                 .origin = EDGE_ORIGIN,
                                 .session = edge.client->session,
                                 .offset = session() == NULL ? 0 : session()->stream.received,
-                                .features = EDGE_READS_CLOCKS | EDGE_EXTENDED,
+                                .features = EDGE_EXTENDED,
                                 .groups = GROUPS,
                                 .addr = S("e")};
 }

@@ -263,21 +263,6 @@ static void an_operators_change_is_decided_by_the_voter(void **state)
     EXPECT(effects(&edge), "verdict 5 busy");
 }
 
-static void an_edge_that_could_not_read_the_frames_gets_no_reply(void **state)
-{
-    (void)state;
-    struct edge_header h = header_up();
-    h.offset = 0;
-    h.features = EDGE_READS_CLOCKS;
-    assert_int_equal(forge(&far, &edge, &h, NULL), DUN_E_STALE);
-    edge_server_flush(far.server);
-    assert_null(fake_host_next_packet(&far));
-    assert_int_equal(status_of(&far).edges, 0);
-    h.features |= EDGE_EXTENDED;
-    assert_int_equal(forge(&far, &edge, &h, NULL), DUN_OK);
-    assert_int_equal(status_of(&far).edges, 1);
-}
-
 static void an_edge_that_resumes_may_have_any_channel(void **state)
 {
     (void)state;
@@ -325,7 +310,6 @@ int main(void)
         STORY(a_refusal_goes_back_and_a_new_primary_is_told_to_those_who_published),
         STORY(casts_go_both_ways_and_wait_in_a_bounded_queue),
         STORY(an_operators_change_is_decided_by_the_voter),
-        STORY(an_edge_that_could_not_read_the_frames_gets_no_reply),
         STORY(an_edge_that_resumes_may_have_any_channel),
         STORY(a_publish_of_an_earlier_session_gets_its_result_only_when_it_is_repeated),
     };

@@ -12,17 +12,9 @@ static uint64_t watermark(void)
     return store_watermark(edge.host.store, group_of(WORKER));
 }
 
-static void begin_session(uint32_t level)
-{
-    edge.level_max = level;
-    edge_voter_restart(edge.client);
-    (void)round_trip();
-}
-
 /* The edge has the cursors 1 of "@t:a", 2 of "@t:b" and 3 of a worker. Its watermark is 1. */
 static void begin_watermarks(void)
 {
-    begin_session(FORMAT_LEVEL_0_5);
     load_channel("@t:a");
     load_channel("@t:b");
     open_channel(WORKER, EDGE_COOKIE_NONE);
@@ -47,17 +39,12 @@ static void flood_until_excluded(void)
     EXPECT(effects(&edge), "lag of @t:a begins, watermark 7:10");
 }
 
-static void no_watermarks_without_a_session_channel_or_for_an_older_edge(void **state)
+static void no_watermarks_without_a_session_channel(void **state)
 {
     (void)state;
-    begin_session(FORMAT_LEVEL_0_5);
     load_channel("@t:a");
     commit("@t:a", 1);
     EXPECT(down(), "MESSAGE 2");
-    begin_session(FORMAT_LEVEL_0_4);
-    load_channel(WORKER);
-    commit("@t:a", 1);
-    EXPECT(down(), "MESSAGE 3");
     assert_int_equal(watermark(), 0);
 }
 
@@ -97,7 +84,6 @@ static void a_watermark_waits_for_the_last_part_of_a_message(void **state)
 static void a_cursor_that_was_busy_before_holds_the_first_watermark_back(void **state)
 {
     (void)state;
-    begin_session(FORMAT_LEVEL_0_5);
     load_channel("@t:a");
     commit_at(&near, "@t:a", quarter(), 40);
     (void)down();
@@ -155,17 +141,6 @@ static void channels_lag_until_a_new_voter_has_reached_the_watermark(void **stat
     assert_int_equal(watermark(), 10);
 }
 
-static void a_voter_without_watermarks_ends_them_and_all_lags(void **state)
-{
-    (void)state;
-    flood_until_excluded();
-    edge.level_max = FORMAT_LEVEL_0_4; /* so the voter writes what release 0.4.0 does */
-    lose_near();
-    (void)round_trip();
-    assert_int_equal(occurrences(effects(&edge), "watermark 7:0, lag of @t:a ends"), 1);
-    assert_int_equal(watermark(), 0);
-}
-
 static void watermarks_end_with_the_last_session_channel_and_begin_again(void **state)
 {
     (void)state;
@@ -209,14 +184,13 @@ static void a_watermark_needs_an_epoch_an_offset_and_a_root(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(no_watermarks_without_a_session_channel_or_for_an_older_edge),
+        STORY(no_watermarks_without_a_session_channel),
         STORY(a_watermark_follows_messages_pages_and_heartbeats),
         STORY(a_watermark_waits_for_the_last_part_of_a_message),
         STORY(a_cursor_that_was_busy_before_holds_the_first_watermark_back),
         STORY(a_slow_cursor_lags_until_it_has_caught_up),
         STORY(a_lagging_channel_can_be_closed),
         STORY(channels_lag_until_a_new_voter_has_reached_the_watermark),
-        STORY(a_voter_without_watermarks_ends_them_and_all_lags),
         STORY(watermarks_end_with_the_last_session_channel_and_begin_again),
         STORY(a_new_epoch_restarts_the_watermark_before_its_messages),
         STORY(a_watermark_needs_an_epoch_an_offset_and_a_root),

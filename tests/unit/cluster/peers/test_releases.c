@@ -11,27 +11,21 @@
 #include <cmocka.h>
 
 enum { OLD_BOOT = 1000, META_REPLICATES = 1, META_HISTORY = 2, META_EDGE = 8 };
-enum { READS_SECOND = 0x53, READS_THIRD = 0x153, LEVEL_SHIFT = 9 };
+enum { OLD_BITS = 0x153, LEVEL_SHIFT = 9 }; /* Releases up to 0.5.0 set bits below the level. */
 
-enum old_state {
-    FIRST_RELEASE,
-    SECOND_STARTING, /* it may be about to found a cluster without an id */
-    SECOND_SERVING,
-    THIRD_WITHOUT_ID,
-    THIRD_STARTING,
-    SECOND_EDGE,
-    LATER_UPGRADED /* its cluster has a level that we do not know */
+struct release {
+    uint64_t level_max, level; /* With a level, the peer has a history. */
+    bool is_edge;
 };
 
-static const char steps[] = "run release 0.3.0 on all peers, then dunlin cluster upgrade";
+static const char steps[] = "run release 0.5.0 on all peers, then dunlin cluster upgrade";
 
 struct story {
     struct net *t; /* n1 is the node under test */
     struct swim *old;
     struct dun_log log;
     uint32_t steps_logged, other_errors;
-    uint32_t readable, with_frames; /* replication packets from n1 to n2 */
-    struct wire_header header;      /* of the last one */
+    uint32_t replicated; /* packets from n1 to n2 */
     uint64_t order;
 };
 
@@ -44,7 +38,7 @@ static void on_log(void *ctx, enum dun_log_level level, const char *line)
         s->other_errors += level == DUN_LOG_ERROR && strstr(line, "version_mismatch") != NULL;
 }
 
-static void write_meta(struct dun_buf *b, enum old_state state)
+static void write_meta(struct dun_buf *b, struct release state)
 {
     struct roster voters;
     roster_init(&voters, net_names, 2);
@@ -54,18 +48,15 @@ static void write_meta(struct dun_buf *b, enum old_state state)
     mp_write_bytes(b, dun_slice_str("old"));
     mp_write_uint(b, roster_hash(&voters, 1));
     mp_write_bytes(b, dun_slice_str("n1,n2"));
-    if (state == FIRST_RELEASE) return;
-    bool third = state == THIRD_WITHOUT_ID || state == THIRD_STARTING;
-    bool serves = state == SECOND_SERVING || state == THIRD_WITHOUT_ID || state == LATER_UPGRADED;
-    uint64_t later = state == LATER_UPGRADED ? (FORMAT_LEVEL_NEWEST + 1) << LEVEL_SHIFT : 0;
-    mp_write_uint(b, later | (third ? READS_THIRD : READS_SECOND));
-    mp_write_uint(b, later | (serves ? READS_SECOND : 0));
-    mp_write_bool(b, serves);
+    mp_write_uint(b, state.level_max << LEVEL_SHIFT | OLD_BITS);
+    mp_write_uint(b, state.level << LEVEL_SHIFT);
+    mp_write_bool(b, state.level != 0);
     mp_write_uint(b, 0);
-    mp_write_uint(b,
-                  state == SECOND_EDGE ? META_EDGE : META_REPLICATES | (serves ? META_HISTORY : 0));
+    mp_write_uint(b, state.is_edge ? META_EDGE
+                                   : META_REPLICATES | (state.level != 0 ? META_HISTORY : 0));
     mp_write_uint(b, 0);
     mp_write_bytes(b, dun_slice_str(""));
+    mp_write_uint(b, 0);
 }
 
 static dun_err from_old(struct story *s, enum node_plane plane, struct dun_slice bytes)
@@ -92,11 +83,8 @@ static void run(struct story *s, uint64_t ms)
         for (uint32_t k = 0; k < o->packet_count; k++) {
             struct dun_blob *bytes =
                 dun_blob_copy(o->packets[k].bytes.data, o->packets[k].bytes.len);
-            struct mp_reader r = mp_reader(dun_blob_slice(bytes));
             if (strcmp(o->packets[k].addr, "old:2") == 0) {
-                assert_int_equal(wire_read_header(&r, &s->header), DUN_OK);
-                s->readable += !s->header.newest;
-                s->with_frames += !mp_at_end(&r);
+                s->replicated++;
             } else if (strcmp(o->packets[k].addr, "old:1") == 0 &&
                        !label_is_there(dun_blob_slice(bytes))) {
                 assert_int_equal(
@@ -113,7 +101,7 @@ static void run(struct story *s, uint64_t ms)
 }
 
 /* The file of n1 lists the first @voters names; with @candidates it has that number instead. */
-static struct story *begin(enum old_state state, uint32_t voters, uint32_t candidates)
+static struct story *begin(struct release state, uint32_t voters, uint32_t candidates)
 {
     struct story *s = dun_calloc(1, sizeof *s);
     struct dun_buf meta = {0};
@@ -150,12 +138,12 @@ static dun_err send_state(struct story *s)
     static const struct wire_frame f = {.status = VSR_RECOVERING};
     struct dun_buf b = {0};
     struct wire_header h = {.group_count = 1,
-                            .flags = WIRE_UPGRADED,
                             .id = {1, 2},
                             .echo_ms = s->t->now_ms,
                             .to_boot = s->t->boot[0],
                             .order = ++s->order};
     wire_write_header(&b, &h);
+    b.data[0] = WIRE_VERSION_STARTING; /* In msgpack, a small number is itself. */
     wire_write_frame(&b, WIRE_STATE, &f);
     dun_err e = from_old(s, NODE_REPLICATION, dun_buf_view(&b));
     dun_buf_deinit(&b);
@@ -195,13 +183,15 @@ static void no_kind_of_peer_founds_a_cluster_beside_an_old_one(void **state)
     (void)state;
     /* A voter of that cluster, the only voter of its own list, an edge, and a candidate. */
     static const uint32_t files[][2] = {{2, 0}, {1, 0}, {0, 0}, {1, 1}};
+    static const struct release olds[] = {
+        {2, 1, false}, {2, 2, false}, {3, 1, false}, {3, 2, false}};
     for (size_t i = 0; i < DUN_COUNT(files); i++) {
-        for (enum old_state old = FIRST_RELEASE; old <= THIRD_WITHOUT_ID; old++) {
-            struct story *s = begin(old, files[i][0], files[i][1]);
+        for (size_t k = 0; k < DUN_COUNT(olds); k++) {
+            struct story *s = begin(olds[k], files[i][0], files[i][1]);
             assert_int_not_equal(send_state(s), DUN_OK);
             run(s, 10000);
             assert_stays_out(s);
-            assert_int_equal(s->readable + s->with_frames, 0);
+            assert_int_equal(s->replicated, 0);
             struct swim_member us;
             struct meta meta = {0};
             assert_true(swim_find(s->old, "n1", &us) && meta_read(us.meta, &meta));
@@ -211,13 +201,13 @@ static void no_kind_of_peer_founds_a_cluster_beside_an_old_one(void **state)
     }
 }
 
-static void a_starting_peer_of_the_previous_release_can_read_us(void **state)
+static void a_starting_peer_of_the_previous_release_is_understood(void **state)
 {
     (void)state;
-    struct story *s = begin(THIRD_STARTING, 2, 0);
+    struct story *s = begin((struct release){.level_max = 3}, 2, 0);
     assert_int_equal(send_state(s), DUN_OK);
     run(s, 100);
-    assert_true(s->readable > 0 && !s->header.newest && (s->header.flags & WIRE_UPGRADED) != 0);
+    assert_true(s->replicated > 0);
     assert_true(status(s).contact);
     assert_int_equal(s->steps_logged + s->other_errors, 0);
     end(s);
@@ -226,7 +216,7 @@ static void a_starting_peer_of_the_previous_release_can_read_us(void **state)
 static void an_old_edge_keeps_no_voter_from_serving(void **state)
 {
     (void)state;
-    struct story *s = begin(SECOND_EDGE, 1, 0);
+    struct story *s = begin((struct release){.level_max = 2, .is_edge = true}, 1, 0);
     assert_true(status(s).ready);
     assert_int_equal(s->steps_logged, 0);
     end(s);
@@ -235,13 +225,14 @@ static void an_old_edge_keeps_no_voter_from_serving(void **state)
 static void a_cluster_of_a_later_level_keeps_us_out(void **state)
 {
     (void)state;
-    struct story *s = begin(LATER_UPGRADED, 1, 0);
+    struct story *s =
+        begin((struct release){FORMAT_LEVEL_NEWEST + 1, FORMAT_LEVEL_NEWEST + 1, false}, 1, 0);
     assert_int_equal(send_state(s), DUN_E_STALE);
     struct node_status now = status(s);
     assert_string_equal(now.code, "wire_version");
     assert_non_null(strstr(now.reason, "n2 is in a cluster with the formats of a later release"));
     assert_int_equal(s->other_errors, 1);
-    assert_int_equal(s->with_frames, 0);
+    assert_int_equal(s->replicated, 0);
     end(s);
 }
 
@@ -249,7 +240,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_kind_of_peer_founds_a_cluster_beside_an_old_one),
-        cmocka_unit_test(a_starting_peer_of_the_previous_release_can_read_us),
+        cmocka_unit_test(a_starting_peer_of_the_previous_release_is_understood),
         cmocka_unit_test(an_old_edge_keeps_no_voter_from_serving),
         cmocka_unit_test(a_cluster_of_a_later_level_keeps_us_out),
     };

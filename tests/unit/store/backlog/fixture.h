@@ -26,7 +26,6 @@ static inline struct store *bx_store(struct store_namespace tree, uint64_t max_m
                              .namespace_count = DUN_COUNT(spaces),
                              .max_memory = max_memory};
     struct store *s = fx_create(&c);
-    store_allow_owed_records(s, true);
     store_set_current(s, true);
     (void)fx_epoch(s, 0, 5);
     return s;

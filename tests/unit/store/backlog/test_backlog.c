@@ -231,8 +231,7 @@ static void a_stream_without_backlogs_leaves_the_history_to_tell_of_losses(void 
     bx_publish(&x, "@t:quiet", 3, true);
     bx_publish(&x, "@t:busy", 10, true);
     bx_wait(&x, BX_AGED_MS);
-    store_allow_owed_records(x.store, false);
-    struct dun_buf snapshot = fx_snapshot(x.store, 0);
+    struct dun_buf snapshot = fx_old_snapshot(x.store, 0);
     assert_int_equal(fx_restore(x.store, 0, dun_buf_view(&snapshot)), DUN_OK);
     dun_buf_deinit(&snapshot);
     expect("@t:quiet", 3, false);

@@ -153,16 +153,21 @@ static void refill(uint64_t steps)
     store_refill_destroy(taker);
 }
 
-/* The copy restarts from a snapshot. Without @keeps_owed, that leaves holes all over its backlogs. */
-static void restart(bool keeps_owed)
+/* The copy restarts from a snapshot of disk format 3, which leaves holes all over its backlogs. */
+static void restart_from_old_snapshot(void)
 {
-    store_allow_owed_records(m.copy, keeps_owed);
+    struct dun_buf snapshot = fx_old_snapshot(m.copy, 0);
+    assert_int_equal(fx_restore(m.copy, 0, dun_buf_view(&snapshot)), DUN_OK);
+    dun_buf_deinit(&snapshot);
+}
+
+static void restart(void)
+{
     struct store_stream_out *out =
         store_stream_out_create(m.copy, 0, store_holding(m.copy, 0, 0).op);
     struct store_stream_in *in = store_stream_in_create(m.copy);
-    store_allow_owed_records(m.copy, true);
     for (uint32_t chunk = 0; !store_stream_out_ended(out); chunk++) {
-        if (chunk == 1 && keeps_owed) refill(1);
+        if (chunk == 1) refill(1);
         pass_chunk(out, in);
     }
     store_stream_out_destroy(out);
@@ -180,8 +185,8 @@ static void no_owed_message_goes_missing_in_silence(void **state)
         bx_attach(&m.x);
         for (uint32_t round = 0; round < 6; round++) {
             act(300);
-            if (draw(2) == 0) restart(false);
-            if (draw(2) == 0) restart(true);
+            if (draw(2) == 0) restart_from_old_snapshot();
+            if (draw(2) == 0) restart();
             check(m.copy, true);
             if (draw(2) == 0)
                 stream();

@@ -725,29 +725,6 @@ static void on_a_nearly_full_disk_the_log_waits_for_a_compaction(void **state)
     finish(&p);
 }
 
-static void the_format_rises_in_the_middle_of_a_segment_and_never_falls(void **state)
-{
-    (void)state;
-    struct peer p = {.config.always = true, .now_ms = 1000};
-    start(&p, JOURNAL_EMPTY);
-    journal_allow_format(p.j, JOURNAL_FORMAT_WITH_ID, true);
-    for (uint32_t format = 1; format <= JOURNAL_FORMAT; format++) {
-        if (format == JOURNAL_FORMAT_WITH_ID) journal_set_cluster(p.j, (struct dun_id){1, 2});
-        journal_allow_format(p.j, format, true);
-        assert_true(format == 1 || journal_synced_format(p.j) < format);
-        publish(&p, 0, "one:a", "1");
-        settle(&p);
-        assert_int_equal(journal_synced_format(p.j), format);
-        crash(&p);
-        start(&p, JOURNAL_COMPLETE);
-        assert_true(p.report.format == format && seq_of(&p, 0, "one:a") == format);
-    }
-    journal_allow_format(p.j, JOURNAL_FORMAT_WITH_ID, true);
-    settle(&p);
-    assert_int_equal(journal_synced_format(p.j), JOURNAL_FORMAT);
-    finish(&p);
-}
-
 static void small_batches_overwrite_zeros_which_are_no_torn_write(void **state)
 {
     (void)state;
@@ -856,7 +833,6 @@ int main(void)
         cmocka_unit_test(secret_expired_and_removed_messages_leave_the_disk),
         cmocka_unit_test(no_publish_waits_for_a_compaction),
         cmocka_unit_test(on_a_nearly_full_disk_the_log_waits_for_a_compaction),
-        cmocka_unit_test(the_format_rises_in_the_middle_of_a_segment_and_never_falls),
         cmocka_unit_test(small_batches_overwrite_zeros_which_are_no_torn_write),
         cmocka_unit_test(the_directory_stays_within_its_bound),
         cmocka_unit_test(a_stalled_disk_takes_bounded_memory),

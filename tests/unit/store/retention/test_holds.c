@@ -45,7 +45,6 @@ static struct store *forgetful_store(void)
 {
     struct store *s = fx_store();
     now_ms = 1000;
-    store_allow_new_formats(s, true);
     fx_epoch(s, 0, 1);
     store_trim(s, 0, now_ms);
     assert_false(store_needs_holds(s, 0));
@@ -67,7 +66,6 @@ static void a_hold_lasts_while_it_is_renewed_and_survives_a_copy(void **state)
     struct dun_buf snapshot = fx_snapshot(s, 0);
     assert_int_equal(fx_restore(copy, 0, dun_buf_view(&snapshot)), DUN_OK);
     assert_true(store_digest(s, 0) == store_digest(copy, 0));
-    store_allow_new_formats(copy, true);
     churn(copy, ALL_SLOTS, true, true);
     struct store_result next = fx_publish(copy, 0, now_ms, "a", "2");
     assert_true(next.epoch == epoch && next.seq == 2);

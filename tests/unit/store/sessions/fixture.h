@@ -301,13 +301,8 @@ static inline uint64_t sx_silence_ms(const void *dead_boot, const char *peer, ui
 /* Applies the primary's next cleanup, and returns false if none is due. @commands may be NULL. */
 static inline bool sx_clean(struct sx *x, uint64_t dead_boot, struct dun_buf *commands)
 {
-    struct sessions_judge judge = {sx_is_alive,
-                                   &dead_boot,
-                                   x->now_ms,
-                                   x->now_ms,
-                                   x->limit.bytes_max != 0 ? sx_silence_ms : NULL,
-                                   true,
-                                   NULL};
+    struct sessions_judge judge = {sx_is_alive,   &dead_boot, x->now_ms, x->now_ms,
+                                   sx_silence_ms, true,       NULL};
     struct dun_buf bytes = {0};
     struct store_op op;
     if (!store_sessions_clean(x->store, 0, &judge, &bytes)) return false;

@@ -112,13 +112,15 @@ static void a_copy_ends_the_connections_of_an_earlier_epoch(void **state)
     for (uint64_t conn = 1; conn <= 2; conn++) {
         struct store *original = x->store;
         struct session_entry newer = sx_hello(x, 9, "newer", 60);
-        store_allow_owed_records(original, conn == 2);
         attach_numbered(x, conn, conn == 1 ? 60 : 0, 0, 0);
         assert_int_equal(sx_apply(x, &(struct store_op){.type = STORE_OP_EPOCH}), DUN_OK);
         newer.worker++;
         newer.will.len = 0;
         (void)sx_attach_as(x, 9, newer);
-        sx_copy(x);
+        struct dun_buf snapshot = (conn == 1 ? fx_old_snapshot : fx_snapshot)(x->store, 0);
+        assert_int_equal(fx_restore(x->twin, 0, dun_buf_view(&snapshot)), DUN_OK);
+        dun_buf_deinit(&snapshot);
+        sx_check(x);
         x->store = x->twin;
         x->twin = original;
         assert_true(sx_clean(x, NOBODY, NULL));

@@ -143,12 +143,7 @@ static void voters_and_their_changes(void **state)
         {"changing", .cluster = "'changing':true"},
         {"changing", .cluster = "'change':{'to':['n1'],'stalled_ms':19999}"},
         {"change_stuck", .cluster = "'change':{'to':['n1'],'stalled_ms':20000}"},
-        {"not_upgraded", .cluster = "'format_level':1,'format_level_max':2"},
-        {"upgrade_needed not_upgraded", .all = ",'mqtt':{'needs_upgrade':true}",
-         .cluster = "'format_level':1,'format_level_max':2"},
         {"", .all = ",'mqtt':{'clients':1,'sessions':2}"},
-        {"", .cluster = "'format_level':0,'format_level_max':2"}, /* the peer is starting */
-        {"", .cluster = "'format_level':2,'format_level_max':2"},
     };
     expect_codes(t, DUN_COUNT(t));
 }
@@ -254,7 +249,6 @@ static void routes_that_differ_or_need_the_upgrade(void **state)
         {"routes_differ", .all = ROUTES(""), .others = EDGE("'mqtt':{}")},
         {"routes_differ", .all = ",'mqtt':{}", .n3 = ROUTES("")},
         {"routes_differ", .others = EDGE("'ready':true" ROUTES("{'name':'a'}"))},
-        {"upgrade_needed", .all = ",'routes':{'hash':'a','needs_upgrade':true}"},
     };
     expect_codes(t, DUN_COUNT(t));
 }

@@ -57,7 +57,7 @@
  * @property {number} boot
  * @property {number} sample
  * @property {Health} health
- * @property {Usage[]} [history] a voter of 0.3.0 sends none
+ * @property {Usage[]} history
  * @property {Peer[]} peers
  * @property {Sample[]} samples oldest first
  * @property {ClusterEvent[]} events likewise

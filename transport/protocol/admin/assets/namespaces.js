@@ -22,7 +22,7 @@ function rowOf(usage, storeMax) {
 }
 
 /** @param {import('./feed.js').Cluster} cluster */
-export function showNamespaces({ name, peers, history = [] }) {
+export function showNamespaces({ name, peers, history }) {
   const used = history.filter(({ channels }) => channels > 0);
   const total = used.reduce((sum, usage) => sum + usage.bytes, 0);
   const storeMax = peers.find((peer) => peer.name === name)?.report?.figures?.store_max;

@@ -302,31 +302,28 @@ static void a_halting_batch_overlaps_a_channel_only_as_a_chain(void **state)
         "{\"publish\":{\"channel\":\"b\",\"data\":2}},"
         "{\"publish\":{\"channel\":\"a\",\"data\":3}},"
         "{\"publish\":{\"channel\":\"a\",\"data\":4}}]}";
-    for (int has_chains = 0; has_chains < 2; has_chains++) {
-        char text[512];
-        struct fx *f = fx_create();
-        f->keeps_ops = true;
-        f->node.change.level = has_chains ? FORMAT_LEVEL_0_5 : FORMAT_LEVEL_0_4;
-        struct fx_client *c = fx_client(f);
-        int n = snprintf(text, sizeof text,
-                         "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
-                         strlen(body), body);
-        fx_feed(c, text, (size_t)n);
-        assert_int_equal(f->submit_count, 2 + has_chains);
-        struct store_op op;
-        struct store_key_id first = store_key_id(dun_slice_str("a"), dun_slice_str("1"));
-        assert_int_equal(store_op_decode(dun_blob_slice(f->ops[1 + has_chains]), &op), DUN_OK);
-        assert_int_equal(op.publish.options.chain.is_set, has_chains);
-        if (has_chains) assert_memory_equal(&op.publish.options.chain.after, &first, sizeof first);
-        for (uint32_t i = 0; i < f->submit_count; i++)
-            reply(f, i, i == 1 ? DUN_OK : DUN_E_OVERLOADED);
-        assert_int_equal(f->submit_count, 2 + has_chains);
-        const char *response = fx_http(c);
-        assert_true(count(response, "\"code\":111") == 1 && count(response, "\"offset\":1") == 1);
-        assert_int_equal(count(response, "\"code\":1001"), 2);
-        fx_client_destroy(c);
-        fx_destroy(f);
-    }
+    char text[512];
+    struct fx *f = fx_create();
+    f->keeps_ops = true;
+    struct fx_client *c = fx_client(f);
+    int n = snprintf(text, sizeof text,
+                     "POST /api/batch HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
+                     strlen(body), body);
+    fx_feed(c, text, (size_t)n);
+    assert_int_equal(f->submit_count, 3);
+    struct store_op op;
+    struct store_key_id first = store_key_id(dun_slice_str("a"), dun_slice_str("1"));
+    assert_int_equal(store_op_decode(dun_blob_slice(f->ops[2]), &op), DUN_OK);
+    assert_true(op.publish.options.chain.is_set);
+    assert_memory_equal(&op.publish.options.chain.after, &first, sizeof first);
+    for (uint32_t i = 0; i < f->submit_count; i++)
+        reply(f, i, i == 1 ? DUN_OK : DUN_E_OVERLOADED);
+    assert_int_equal(f->submit_count, 3);
+    const char *response = fx_http(c);
+    assert_true(count(response, "\"code\":111") == 1 && count(response, "\"offset\":1") == 1);
+    assert_int_equal(count(response, "\"code\":1001"), 2);
+    fx_client_destroy(c);
+    fx_destroy(f);
 }
 
 int main(void)

@@ -61,7 +61,7 @@ static void the_state_and_the_settings_come_back(void **state)
     assert_true(r.reload_refused && r.renewal_failed && r.restart_needed && !r.spare_candidate);
     assert_true(r.voters_wanted == 3 && r.stop_reserved_s == 60 && r.clients_moved == 7 &&
                 r.clients == 8);
-    assert_true(r.mqtt.sessions == 9 && r.mqtt.needs_upgrade && r.figures.store_max == 10);
+    assert_true(r.mqtt.sessions == 9 && r.figures.store_max == 10);
     assert_true(r.figures.spare.is_present && r.figures.spare.value == -1);
     assert_text(field(r.change, "to"), "[\"n4\"]");
     assert_text(r.two_clusters, "x1");

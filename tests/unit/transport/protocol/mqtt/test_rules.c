@@ -795,7 +795,6 @@ static int set_up(void **state)
     f = fx_create();
     assert_int_equal(store_set_namespaces(f->store, kept, DUN_COUNT(kept)), DUN_OK);
     f->keeps_ops = true;
-    f->node.change.level = FORMAT_LEVEL_NEWEST;
     f->options.anonymous_without_token = true;
     f->options.namespaces = namespaces;
     f->options.namespace_count = DUN_COUNT(namespaces);
