@@ -6,14 +6,23 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The build makes these from the scripts in deploy/package, which the package installs too. */
-extern const char completion_bash[], completion_zsh[], completion_fish[];
+/* The package installs these scripts too. */
+static const unsigned char bash[] = {
+#embed "../../deploy/package/completion.bash" suffix(, 0)
+};
+static const unsigned char zsh[] = {
+#embed "../../deploy/package/completion.zsh" suffix(, 0)
+};
+static const unsigned char fish[] = {
+#embed "../../deploy/package/completion.fish" suffix(, 0)
+};
 
 int dunlin_completion(int argc, char **argv)
 {
     static const struct {
-        const char *name, *script;
-    } shells[] = {{"bash", completion_bash}, {"zsh", completion_zsh}, {"fish", completion_fish}};
+        const char *name;
+        const unsigned char *script;
+    } shells[] = {{"bash", bash}, {"zsh", zsh}, {"fish", fish}};
     const struct args args = {
         .usage = "completion bash|zsh|fish",
         .summary = "Prints a script with which that shell completes dunlin, dunlind and\n"
@@ -30,7 +39,7 @@ int dunlin_completion(int argc, char **argv)
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
     for (size_t i = 0; i < DUN_COUNT(shells); i++) {
         if (strcmp(p.words[0], shells[i].name) != 0) continue;
-        (void)fputs(shells[i].script, stdout);
+        (void)fputs((const char *)shells[i].script, stdout);
         return EXIT_FINE;
     }
     return args_fail(EXIT_USAGE, "completion: \"%.60s\" is not known; write bash, zsh or fish",

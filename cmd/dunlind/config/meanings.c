@@ -4,13 +4,15 @@
 #include "base/assert.h"
 #include "base/slice.h"
 
-extern const unsigned char meanings_yaml[];
+static const unsigned char meanings_yaml[] = {
+#embed "meanings.yaml"
+};
 
 void meanings_load(yaml_document_t *doc)
 {
     yaml_parser_t parser;
     if (!yaml_parser_initialize(&parser)) DUN_UNREACHABLE();
-    yaml_parser_set_input_string(&parser, meanings_yaml, strlen((const char *)meanings_yaml));
+    yaml_parser_set_input_string(&parser, meanings_yaml, sizeof meanings_yaml);
     if (!yaml_parser_load(&parser, doc)) DUN_UNREACHABLE();
     yaml_parser_delete(&parser);
 }

@@ -11,11 +11,14 @@
 
 enum { REPLIES_MAX = 4 << 20 /* of a batch; with more, its other commands are refused */ };
 
-extern const char openapi_json[]; /* the build makes it of openapi.json */
+static const uint8_t openapi_json[] = {
+#embed "openapi.json"
+};
 
 void proto_api_describe(struct session *s)
 {
-    proto_http_answer(s, 200, "application/json", dun_slice_str(openapi_json), NULL);
+    proto_http_answer(s, 200, "application/json", dun_slice(openapi_json, sizeof openapi_json),
+                      NULL);
 }
 
 /* ---- batches ---- */
