@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/quantity.h"
-#include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
 #include "base/text.h"
@@ -471,7 +470,6 @@ int args_main(const struct args_program *p, int argc, char **argv)
     program = p->name;
     if (dun_std_fds_open() != DUN_OK) return EXIT_SYSTEM;
     dun_terminal_guard();
-    dun_seccomp_adapt();
     (void)signal(SIGPIPE, SIG_IGN); /* a lost peer or pipe is a return value */
     int status = run_command(p, argc, argv);
     if (dun_stdout_flush() == DUN_OK) return status;

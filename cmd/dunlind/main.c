@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "base/heap.h"
 #include "base/log_encoder.h"
-#include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
 #include "base/text.h"
@@ -604,7 +603,6 @@ int main(int argc, char **argv)
     dun_heap_keep_small();
     if (dun_std_fds_open() != DUN_OK) return EXIT_BIND;
     dun_terminal_guard();
-    dun_seccomp_adapt();
     int status = run_program(argc, argv);
     if (dun_stdout_flush() == DUN_OK) return status;
     fputs("dunlind: some output could not be written\n", stderr);

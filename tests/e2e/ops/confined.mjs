@@ -1,15 +1,13 @@
-// A host that confines the programs: by a seccomp filter that is older than their glibc, or by a limit on threads.
+// A host that limits the threads of a peer.
 import assert from 'node:assert/strict';
 import { chmodSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { dunlin, dunlind } from '../lib/env.mjs';
+import { dunlind } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
 import { freePort, run, scratchDir, story } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
 const SOON = 60_000;
-const oldSeccomp = fileURLToPath(new URL('../old_seccomp', import.meta.url));
 const ended = (it) => within('the program ends', SOON, it.exited);
 
 /** Starts a lone voter through the command @wrapper, and waits until it is ready or has ended. */
@@ -26,25 +24,6 @@ async function startPeer(wrapper, more = []) {
   const isReady = async () => (await request(`http://127.0.0.1:${ports.client}/readyz`)).status === 200;
   await until('the peer is ready or has ended', SOON, () => it.status !== undefined || isReady());
   return { it, dir, ports };
-}
-
-for (const [first, knows] of [
-  [334, 'none of the calls since rseq'],
-  [436, 'clone3, but not faccessat2'],
-]) {
-  story(`the programs work under a filter that knows ${knows}`, async () => {
-    const wrapper = [oldSeccomp, `${first}`];
-    const tool = (...args) => ended(run(oldSeccomp, [`${first}`, dunlin, ...args]));
-    const { it, dir, ports } = await startPeer(wrapper);
-    assert.equal(it.status, undefined, it.stderr);
-    // The tool resolves a name on a thread.
-    const published = await tool('pub', 'news', '1', `--server=localhost:${ports.client}`);
-    assert.equal(published.status, 0, published.stderr);
-    it.child.kill('SIGTERM');
-    assert.equal((await ended(it)).status, 0, it.stderr);
-    const checked = await tool('store', 'check', dir);
-    assert.equal(checked.status, 0, checked.stdout + checked.stderr);
-  });
 }
 
 story('whichever thread the host refuses, the peer ends with a remedy', async () => {

@@ -8,18 +8,13 @@
  *     then, and if it woke sooner it would spin, with a lock that every send and receive needs.
  * (3) For all other callers nothing changes.
  * From 1.6 on NNG does (1) by itself, so clock_gettime() is left alone. It still spins (measured
- * with 1.10), so (2) stays. That is only about latency, so with an older glibc the build goes
- * without. */
+ * with 1.10), so (2) stays. */
 #include "transport/link/link_impl.h"
 #include "transport/link/nng/link_replaced.h"
 
 #include <dlfcn.h>
 #include <link.h>
 #include <time.h>
-
-#if LINK_NNG_BEFORE_1_6 && !LINK_REPLACES_WAITS
-#error "NNG before 1.6 needs glibc 2.36 or later here: build with NNG 1.6 or later"
-#endif
 
 static struct timespec later(struct timespec t, uint32_t ms)
 {
@@ -38,7 +33,6 @@ void link_pause(pthread_cond_t *wake, pthread_mutex_t *lock, const bool *stoppin
         continue;
 }
 
-#if LINK_REPLACES_WAITS
 /* Is @code in NNG's shared library? The program itself has an empty name. */
 static bool is_nng(void *code)
 {
@@ -69,4 +63,3 @@ int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *lock,
     }
     return ((wait_fn *)link_replaced(&next, "pthread_cond_timedwait"))(cond, lock, until);
 }
-#endif

@@ -12,14 +12,6 @@
  * connection that breaks during the handshake (its issue 1518). */
 #define LINK_NNG_BEFORE_1_6 (NNG_MAJOR_VERSION == 1 && NNG_MINOR_VERSION < 6)
 
-/* Can a replacement tell NNG's calls from the others, and pass those on? Before glibc 2.36,
- * dlsym() finds an obsolete version of the timed wait. */
-#if __GLIBC__ == 2 && __GLIBC_MINOR__ >= 36
-#define LINK_REPLACES_WAITS 1
-#else
-#define LINK_REPLACES_WAITS 0
-#endif
-
 /* The address of the function @name that ours hides. @known remembers it; 0 at first. Any thread.
  */
 static inline uintptr_t link_replaced(atomic_uintptr_t *known, const char *name)

@@ -17,7 +17,6 @@ static void nng_reads_the_monotonic_clock(void **state)
 static void a_wait_of_nng_ends_when_its_deadline_has_passed(void **state)
 {
     (void)state;
-    if (!LINK_REPLACES_WAITS) skip();
     nng_mtx *lock;
     nng_cv *never;
     assert_int_equal(nng_mtx_alloc(&lock), 0);
