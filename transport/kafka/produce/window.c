@@ -33,7 +33,7 @@ static bool topic_has_name(const struct dun_map_node *node, const void *name)
 struct window_topic *kafka_window_topic(struct kafka_window *w, const char *name)
 {
     /* Clients cannot make up topics, so the hash needs no secret key. */
-    uint64_t hash = partitioner_pick(KAFKA_MURMUR2, dun_slice_str(name), UINT32_MAX);
+    uint64_t hash = partitioner_pick(KAFKA_MURMUR2, dun_slice_str(name), INT32_MAX);
     struct dun_map_node *node = dun_map_find(&w->topics, hash, topic_has_name, name);
     if (node != NULL) return DUN_CONTAINER(node, struct window_topic, node);
     size_t size = strlen(name) + 1;
