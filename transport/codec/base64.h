@@ -1,7 +1,7 @@
 /* transport/codec/base64.h: bytes as text (RFC 4648).
  * Why not libsodium alone: Debian 12's decoder takes every byte above 0x7f for a digit, and its
  * encoder takes equally long for all bytes, because they may be secrets: several times as long as
- * this one, which is for payloads. */
+ * OpenSSL's, which is for payloads. */
 #ifndef DUN_TRANSPORT_CODEC_BASE64_H
 #define DUN_TRANSPORT_CODEC_BASE64_H
 

@@ -151,9 +151,13 @@ static bool check_string(struct checker *c)
         } else if (ch < 0x80) {
             c->p = skip_plain(c->p + 1, c->end);
         } else {
-            size_t n = utf8_char(c->p, (size_t)(c->end - c->p));
-            if (n == 0) return false;
-            c->p += n;
+            const uint8_t *from = c->p;
+            while (c->p < c->end && *c->p >= 0x80)
+                c->p++;
+            const uint8_t *bad = u8_check(from, (size_t)(c->p - from));
+            if (bad == NULL) continue;
+            c->p = bad;
+            return false;
         }
     }
     return false;

@@ -74,20 +74,15 @@ static struct dun_slice read_binary(struct reader *r)
     return read_bytes(r, read_number(r, 2));
 }
 
-/* These are U+0080 to U+009F, U+FDD0 to U+FDEF, and the last two characters of each plane. */
-static bool is_disallowed(const uint8_t *p, size_t len)
-{
-    if (len == 2) return p[0] == 0xC2 && p[1] < 0xA0;
-    if (len == 3 && p[0] == 0xEF && p[1] == 0xB7) return p[2] >= 0x90 && p[2] <= 0xAF;
-    return (p[len - 3] & 0x0F) == 0x0F && p[len - 2] == 0xBF && p[len - 1] >= 0xBE;
-}
-
 bool mqtt_is_safe_text(struct dun_slice text)
 {
-    for (size_t at = 0, len; at < text.len; at += len) {
-        const uint8_t *p = text.data + at;
-        len = *p < 0x80 ? *p >= ' ' && *p != 0x7F : utf8_char(p, text.len - at);
-        if (len == 0 || (len > 1 && is_disallowed(p, len))) return false;
+    for (size_t at = 0; at < text.len;) {
+        ucs4_t c = text.data[at];
+        int len = c < 0x80 ? 1 : u8_mbtoucr(&c, text.data + at, text.len - at);
+        bool is_control = c < ' ' || (c >= 0x7f && c < 0xa0);
+        bool is_no_character = (c >= 0xfdd0 && c <= 0xfdef) || (c & 0xfffe) == 0xfffe;
+        if (len < 0 || is_control || is_no_character) return false;
+        at += (size_t)len;
     }
     return true;
 }

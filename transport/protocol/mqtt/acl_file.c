@@ -39,11 +39,9 @@ static struct dun_slice from(struct dun_slice text, const uint8_t *start)
 /* Returns 0 at the end of the text, and at bytes that are no UTF-8. */
 static uint32_t take_char(struct dun_slice *text)
 {
-    size_t len = text->len == 0 ? 0 : utf8_char(text->data, text->len);
-    if (len == 0) return 0;
-    uint32_t c = text->data[0] & (len == 1 ? 0x7fU : 0x7fU >> len);
-    for (size_t i = 1; i < len; i++)
-        c = c << 6 | (text->data[i] & 0x3fU);
+    ucs4_t c;
+    int len = text->len == 0 ? 0 : u8_mbtoucr(&c, text->data, text->len);
+    if (len <= 0) return 0;
     *text = from(*text, text->data + len);
     return c;
 }
