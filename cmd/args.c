@@ -6,6 +6,7 @@
 #include "base/std_fds.h"
 #include "base/terminal.h"
 #include "base/text.h"
+#include "base/text_file.h"
 #include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "cmd/units.h"
@@ -20,7 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SECRET_MAX = 16 * 1024 /* a token with large claims */ };
+enum { SECRET_MAX = 16 * 1024 /* a token with large claims */, SECRET_FILE_MAX = 1 << 20 };
 
 /* The secrets of all commands. Those that dunlind takes too have the same variable there. */
 static struct secret {
@@ -195,55 +196,51 @@ static void use_secret(const struct args_opt *o, const char *source, char *text)
     *(const char **)o->out = text;
 }
 
-/* Reads a line byte by byte, and leaves the rest of standard input to other readers.
- * Errors: DUN_E_IO, see errno; DUN_E_TOO_BIG; DUN_E_MALFORMED it has a zero byte. */
-static dun_err read_line(int fd, char *out, bool *is_last)
+/* Reads a line byte by byte, because the next one may be a message. Errors: as dun_text_file_read(). */
+static int read_input_line(struct dun_buf *line)
 {
-    for (size_t n = 0; n <= SECRET_MAX;) {
-        ssize_t got = read(fd, &out[n], 1);
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return DUN_E_IO;
-        *is_last = got == 0;
-        if (got == 0 || out[n] == '\n') {
-            out[n] = '\0';
-            return DUN_OK;
-        }
-        if (out[n++] == '\0') return DUN_E_MALFORMED;
+    dun_buf_reserve(line, SECRET_MAX + 2);
+    for (char byte = 0; byte != '\n' && line->len <= SECRET_MAX;) {
+        ssize_t got = read(STDIN_FILENO, &byte, 1);
+        if (got < 0 && errno != EINTR) return errno;
+        if (got == 0) break;
+        if (got > 0 && byte != '\n') dun_buf_byte(line, (uint8_t)byte);
     }
-    return DUN_E_TOO_BIG;
+    return dun_text_file_decode(line);
 }
 
-/* Skips blank lines, except on standard input, where the next line may be a message. Points *@text
- * at the secret, within @line. Errors: as read_line(). */
-static dun_err read_secret(int fd, char *line, char **text)
+/* Copies the first line that is not blank to @out. Errors: as dun_text_file_read(). */
+static int read_secret(const char *path, char out[SECRET_MAX + 1])
 {
-    for (bool is_last = false;;) {
-        dun_err e = read_line(fd, line, &is_last);
-        if (e != DUN_OK) return e;
-        *text = secret_text_trim(line);
-        if (is_last || fd == STDIN_FILENO || (*text)[strspn(*text, " \t")] != '\0') return DUN_OK;
+    struct dun_buf text = {};
+    int error = path == NULL
+                    ? read_input_line(&text)
+                    : dun_text_file_read(open(path, O_RDONLY | O_CLOEXEC), SECRET_FILE_MAX, &text);
+    if (error == 0) {
+        const char *line = secret_text_trim_blank_lines((char *)text.data);
+        if (snprintf(out, SECRET_MAX + 1, "%.*s", (int)strcspn(line, "\n"), line) > SECRET_MAX)
+            error = EFBIG;
     }
+    dun_text_file_wipe(&text);
+    return error;
 }
 
 /* @source: the option or variable that named @path, for error messages. */
 static int read_secret_file(const struct args_opt *o, const char *source, const char *path)
 {
-    char *text = NULL;
     bool input = strcmp(path, "-") == 0;
     const char *name = input ? "standard input" : path;
-    int fd = input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-    dun_err e = fd < 0 ? DUN_E_IO : read_secret(fd, secret_of(o)->text, &text);
-    const char *why = e == DUN_E_IO ? strerror(errno) : dun_err_text(e);
-    if (fd >= 0 && !input) (void)close(fd);
-    if (e == DUN_E_MALFORMED)
-        return args_fail(EXIT_USAGE, "%s: %s is binary or UTF-16; save the secret as UTF-8 text",
-                         source, name);
-    if (e != DUN_OK && !input && !secret_text_is_path(path))
+    int error = read_secret(input ? NULL : path, secret_of(o)->text);
+    if (error == EILSEQ)
+        return args_fail(EXIT_USAGE, "%s: %s is binary; save the secret as text", source, name);
+    if (error != 0 && !input && !secret_text_is_path(path))
         return args_fail(EXIT_SYSTEM,
                          "%s: cannot read the file: %s; its name is not shown, as it could be the "
                          "secret itself",
-                         source, why);
-    if (e != DUN_OK) return args_fail(EXIT_SYSTEM, "%s: cannot read %s: %s", source, path, why);
+                         source, strerror(error));
+    if (error != 0)
+        return args_fail(EXIT_SYSTEM, "%s: cannot read %s: %s", source, path, strerror(error));
+    char *text = secret_text_trim(secret_of(o)->text);
     if (text[strspn(text, " \t")] == '\0')
         return args_fail(EXIT_USAGE, "%s: the first line of %s is empty", source, name);
     use_secret(o, source, text);

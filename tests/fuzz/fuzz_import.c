@@ -6,6 +6,7 @@
  * the next file. */
 #include "tests/fuzz/fuzz.h"
 
+#include "base/text_file.h"
 #include "cmd/dunlin/import/import_chart.h"
 #include "transport/codec/utf8.h"
 
@@ -56,7 +57,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (; parsed && count < DUN_COUNT(files) && rest.len > 0; count++) {
         struct import_file *f = &files[count];
         f->path = count == 0 ? paths[mode % DUN_COUNT(paths)] : "-";
-        parsed = import_file_parse(f, rest.data[0] >= 0xfe ? rest : dun_slice_take(&rest, '\0'));
+        struct dun_buf text = {};
+        dun_buf_slice(&text, rest.data[0] >= 0xfe ? rest : dun_slice_take(&rest, '\0'));
+        if (dun_text_file_decode(&text) != 0) f->why = "it is no text";
+        parsed = f->why == NULL && import_file_parse(f, dun_buf_view(&text));
+        dun_text_file_wipe(&text);
         DUN_ASSERT(parsed ? f->root->kind == TREE_MAP : f->why[0] != '\0');
     }
     if (parsed && import_run(&im, files, count, variables)) {

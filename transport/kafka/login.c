@@ -3,12 +3,11 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "transport/codec/utf8.h"
+#include "base/text_file.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -20,40 +19,23 @@ enum {
     WHY_MAX = 400
 };
 
-/* Reads the token into @token, without a byte order mark and the white space around it. */
-static bool read_token(const char *path, char token[TOKEN_MAX + 1], char *why, size_t why_size)
+/* Returns the token within @text, without the white space around it; or NULL, with @why. */
+static const char *read_token(const char *path, struct dun_buf *text, char *why, size_t why_size)
 {
     if (path == NULL) {
         snprintf(why, why_size,
                  "kafka.librdkafka: OAUTHBEARER has no source of tokens; write "
                  "kafka.oauth_token_file: PATH, or sasl.oauthbearer.method: oidc");
-        return false;
+        return NULL;
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    ssize_t len = fd < 0 ? -1 : read(fd, token, TOKEN_MAX + 1);
-    const char *fault = len < 0 ? strerror(errno) : len > TOKEN_MAX ? "over 64 KiB" : NULL;
-    if (fd >= 0) close(fd);
-    struct dun_slice text = utf8_skip_bom(dun_slice(token, fault == NULL ? (size_t)len : 0));
-    while (text.len > 0 && isspace(text.data[text.len - 1]))
-        text.len--;
-    while (text.len > 0 && isspace(text.data[0]))
-        text = dun_slice(text.data + 1, text.len - 1);
-    if (fault == NULL && text.len == 0) fault = "empty";
-    if (fault == NULL && memchr(text.data, '\0', text.len) != NULL) fault = "binary or UTF-16";
-    if (fault != NULL) {
-        snprintf(why, why_size, "kafka.oauth_token_file: %.200s: %s; write a token there", path,
-                 fault);
-        return false;
-    }
-    memmove(token, text.data, text.len);
-    token[text.len] = '\0';
-    return true;
-}
-
-static void free_token(char *token)
-{
-    sodium_memzero(token, TOKEN_MAX + 1);
-    dun_free(token);
+    int error = dun_text_file_read(open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), TOKEN_MAX, text);
+    while (error == 0 && text->len > 0 && isspace(text->data[text->len - 1]))
+        text->data[--text->len] = '\0';
+    const char *token = (const char *)text->data;
+    if (error == 0 && text->len > 0) return token + strspn(token, " \t\r\n");
+    snprintf(why, why_size, "kafka.oauth_token_file: %.200s: %s; write a token there", path,
+             error == 0 ? "empty" : dun_text_file_error(error));
+    return NULL;
 }
 
 /* The user's sasl.oauthbearer.extensions, as "a=1,b=2". */
@@ -128,9 +110,10 @@ bool kafka_login_check(const struct kafka_options *o, char *why, size_t why_size
                  "of tokens");
         return false;
     }
-    char *token = dun_malloc(TOKEN_MAX + 1);
-    bool ok = read_token(o->token_file, token, why, why_size) && check_extensions(o, why, why_size);
-    free_token(token);
+    struct dun_buf text = {};
+    bool ok = read_token(o->token_file, &text, why, why_size) != NULL &&
+              check_extensions(o, why, why_size);
+    dun_text_file_wipe(&text);
     return ok;
 }
 
@@ -148,9 +131,9 @@ static bool set_token(rd_kafka_t *rk, const struct kafka_options *o, const char 
 void kafka_login_refresh(rd_kafka_t *rk, const struct kafka_options *o)
 {
     char why[WHY_MAX];
-    char *token = dun_malloc(TOKEN_MAX + 1);
-    if (!read_token(o->token_file, token, why, sizeof why) ||
-        !set_token(rk, o, token, why, sizeof why))
+    struct dun_buf text = {};
+    const char *token = read_token(o->token_file, &text, why, sizeof why);
+    if (token == NULL || !set_token(rk, o, token, why, sizeof why))
         rd_kafka_oauthbearer_set_token_failure(rk, why);
-    free_token(token);
+    dun_text_file_wipe(&text);
 }

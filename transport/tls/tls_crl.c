@@ -2,11 +2,13 @@
 #include "transport/tls/tls_crl.h"
 
 #include "base/alloc.h"
+#include "base/text_file.h"
 #include "transport/codec/pem.h"
 
 #include <ctype.h>
 #include <endian.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -100,18 +102,6 @@ const char *tls_crl_outdated(const struct tls_crl *crl, int64_t now_s)
 /* ---- the file ---- */
 
 /* These functions return NULL, or what is wrong. */
-
-static const char *read_text(const char *path, struct dun_buf *text)
-{
-    uint8_t piece[BUFSIZ];
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return strerror(errno);
-    for (size_t n; text->len <= FILE_MAX && (n = fread(piece, 1, sizeof piece, file)) > 0;)
-        dun_buf_add(text, piece, n);
-    int e = ferror(file) ? errno : text->len > FILE_MAX ? EFBIG : 0;
-    (void)fclose(file);
-    return e != 0 ? strerror(e) : NULL;
-}
 
 static const char *find_signer(X509_CRL *from, STACK_OF(X509) * authorities, struct list *l)
 {
@@ -267,13 +257,6 @@ static bool has_remains(struct dun_slice text)
 
 static bool add_lists(struct tls_crl *crl, struct dun_slice text, char problem[TLS_CRL_PROBLEM_MAX])
 {
-    /* Every list in DER has this tag, and no text has such a byte. */
-    if (dun_slice_has(text, V_ASN1_OBJECT))
-        return refuse_file(
-            "is binary; convert each list from DER with `openssl crl -inform DER -in FILE`",
-            problem);
-    if (dun_slice_has(text, '\0'))
-        return refuse_file("has zero bytes, as UTF-16 does; save each list as UTF-8", problem);
     struct dun_buf tidy = {0};
     pem_tidy(text, &tidy);
     text = dun_buf_view(&tidy);
@@ -423,10 +406,17 @@ struct tls_crl *tls_crl_read(const char *path, const char *ca_path,
     struct dun_buf text = {0};
     crl->authorities = tls_certificates_read(ca_path);
     crl->due_s = INT64_MAX;
-    const char *unread = read_text(path, &text);
-    if (unread != NULL) (void)snprintf(problem, TLS_CRL_PROBLEM_MAX, "cannot be read: %s", unread);
+    int error = dun_text_file_read(open(path, O_RDONLY | O_CLOEXEC), FILE_MAX, &text);
+    /* Every list in DER has this tag, and no text has such a byte. */
+    if (error == 0 && dun_slice_has(dun_buf_view(&text), V_ASN1_OBJECT)) error = EILSEQ;
+    if (error == EILSEQ)
+        (void)refuse_file(
+            "is binary; convert each list from DER with `openssl crl -inform DER -in FILE`",
+            problem);
+    else if (error != 0)
+        (void)snprintf(problem, TLS_CRL_PROBLEM_MAX, "cannot be read: %s", strerror(error));
     bool ok =
-        unread == NULL && add_lists(crl, dun_buf_view(&text), problem) && check_lists(crl, problem);
+        error == 0 && add_lists(crl, dun_buf_view(&text), problem) && check_lists(crl, problem);
     sort_revoked(crl);
     for (bool more = ok; more;)
         more = revoke_next_level(crl);

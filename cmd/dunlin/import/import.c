@@ -3,6 +3,7 @@
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
+#include "base/text_file.h"
 #include "cmd/dunlin/import/import_chart.h"
 #include "cmd/dunlin/import/import_map.h"
 #include "cmd/dunlin/saved_output.h"
@@ -20,28 +21,15 @@
 enum { FILE_MAX = 1 << 20, COLUMNS = 100 };
 enum output { OUTPUT_CONFIG, OUTPUT_VALUES, OUTPUT_SECRET, OUTPUTS };
 
-/* Reads up to one byte more than FILE_MAX. false: errno. */
-static bool read_all(int fd, struct dun_buf *out)
-{
-    dun_buf_reserve(out, FILE_MAX + 1);
-    for (ssize_t n = 1; n != 0 && out->len <= FILE_MAX;) {
-        n = read(fd, out->data + out->len, FILE_MAX + 1 - out->len);
-        if (n < 0 && errno != EINTR) return false;
-        if (n > 0) out->len += (size_t)n;
-    }
-    if (out->len > FILE_MAX) errno = EFBIG;
-    return out->len <= FILE_MAX;
-}
-
 static int read_file(struct import_file *f)
 {
     struct dun_buf text = {0};
     int fd = strcmp(f->path, "-") == 0 ? STDIN_FILENO : open(f->path, O_RDONLY | O_CLOEXEC);
-    const char *why = fd < 0 || !read_all(fd, &text)               ? strerror(errno)
+    int error = dun_text_file_read(fd, FILE_MAX, &text);
+    const char *why = error != 0                                   ? dun_text_file_error(error)
                       : !import_file_parse(f, dun_buf_view(&text)) ? f->why
                                                                    : NULL;
-    if (fd > STDIN_FILENO) close(fd);
-    dun_buf_deinit(&text);
+    dun_text_file_wipe(&text);
     return why == NULL ? EXIT_FINE
                        : args_fail(EXIT_USAGE, "import-centrifugo: %s: %s", f->path, why);
 }
@@ -103,7 +91,7 @@ static bool ask_dunlind(struct dun_slice yaml, struct dun_buf *said)
     if (pid == 0) exec_dunlind(program, config, messages);
     bool asked = pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) &&
                  WEXITSTATUS(status) != 127 && lseek(messages, 0, SEEK_SET) == 0 &&
-                 read_all(messages, said);
+                 dun_text_file_read(dup(messages), FILE_MAX, said) == 0;
     if (config >= 0) close(config);
     if (messages >= 0) close(messages);
     return asked;

@@ -2,31 +2,12 @@
 #include "cmd/dunlin/import/import_file.h"
 
 #include "base/assert.h"
-#include "base/buf.h"
 #include "cmd/dunlin/import/import_env.h"
 #include "transport/codec/json.h"
-#include "transport/codec/utf8.h"
 
 #include <fnmatch.h>
 
 /* ---- the format ---- */
-
-/* PowerShell redirects output as UTF-16. false: @bytes lack its byte order mark, or are broken. */
-static bool decode_utf16(struct dun_slice bytes, struct dun_buf *out)
-{
-    bool little = dun_slice_starts(bytes, "\xff\xfe");
-    uint32_t high = 0;
-    if ((!little && !dun_slice_starts(bytes, "\xfe\xff")) || bytes.len % 2 != 0) return false;
-    for (size_t i = 0; i < bytes.len; i += 2) {
-        uint32_t c = (uint32_t)bytes.data[i + little] << 8 | bytes.data[i + !little];
-        uint8_t encoded[4];
-        if ((high != 0) != (c >> 10 == 0x37)) return false;
-        if (high != 0) c = 0x10000 + ((high & 0x3ff) << 10 | (c & 0x3ff));
-        high = c >> 10 == 0x36 ? c : 0;
-        if (high == 0) dun_buf_add(out, encoded, utf8_encode(c, encoded));
-    }
-    return high == 0;
-}
 
 static bool is_named(const char *path, const char *pattern)
 {
@@ -172,12 +153,7 @@ static bool classify(struct import_file *f)
     return true;
 }
 
-bool import_file_parse(struct import_file *f, struct dun_slice bytes)
+bool import_file_parse(struct import_file *f, struct dun_slice text)
 {
-    struct dun_buf utf8 = {0};
-    if (bytes.len == 0) bytes = dun_slice("", 0);
-    bool parsed =
-        parse_text(f, utf8_skip_bom(decode_utf16(bytes, &utf8) ? dun_buf_view(&utf8) : bytes));
-    dun_buf_deinit(&utf8);
-    return parsed && (f->kind != FILE_CONFIG || classify(f));
+    return parse_text(f, text) && (f->kind != FILE_CONFIG || classify(f));
 }

@@ -23,6 +23,6 @@ struct import_file {
 };
 
 /* false: f->why. Either way, the caller frees f->tree. */
-bool import_file_parse(struct import_file *f, struct dun_slice bytes);
+bool import_file_parse(struct import_file *f, struct dun_slice text);
 
 #endif

@@ -2,13 +2,14 @@
 #include "cmd/dunlind/config/config_renew.h"
 
 #include "base/assert.h"
+#include "base/text_file.h"
 #include "cmd/dunlind/config/config_api.h"
 #include "cmd/dunlind/config/config_merge.h"
 #include "cmd/dunlind/config/config_secret.h"
 #include "cmd/dunlind/config/config_tls.h"
 #include "cmd/dunlind/config/config_token.h"
 
-#include <sodium.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -67,17 +68,11 @@ static size_t count_marks(struct dun_slice text, const char *mark)
 static bool has_open_block(const char *path)
 {
     struct dun_buf text = {0};
-    FILE *f = fopen(path, "re");
-    if (f == NULL) return false;
-    dun_buf_reserve(&text, PEM_FILE_MAX);
-    text.len = fread(text.data, 1, PEM_FILE_MAX, f);
-    (void)fclose(f);
-    struct dun_slice all = dun_buf_view(&text);
-    bool open =
-        all.len < PEM_FILE_MAX && count_marks(all, pem_begin) > count_marks(all, "-----END ");
-    sodium_memzero(text.data, text.len);
-    dun_buf_deinit(&text);
-    return open;
+    bool is_cut =
+        dun_text_file_read(open(path, O_RDONLY | O_CLOEXEC), PEM_FILE_MAX, &text) == 0 &&
+        count_marks(dun_buf_view(&text), pem_begin) > count_marks(dun_buf_view(&text), "-----END ");
+    dun_text_file_wipe(&text);
+    return is_cut;
 }
 
 static void check_readable(struct config *c, enum renew_kind kind)

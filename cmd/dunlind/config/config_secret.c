@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/text.h"
+#include "base/text_file.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_users.h"
 #include "cmd/secret_text.h"
@@ -78,17 +79,21 @@ static int open_secret(struct config *c, const struct secret_file *f)
     return fd;
 }
 
-/* Reads up to @size bytes. Returns their number, or -1 with errno. */
-static ssize_t read_up_to(int fd, char *text, size_t size)
+/* Returns the text of the file within @text, or NULL after it has added a fault. */
+static char *read_text(struct config *c, const struct secret_file *f, struct dun_buf *text)
 {
-    size_t len = 0;
-    while (len < size) {
-        ssize_t n = read(fd, text + len, size - len);
-        if (n == 0) break;
-        if (n < 0 && errno != EINTR) return -1;
-        if (n > 0) len += (size_t)n;
-    }
-    return (ssize_t)len;
+    int fd = open_secret(c, f);
+    if (fd < 0) return NULL;
+    int error = dun_text_file_read(fd, f->is_list ? USERS_FILE_MAX : CONFIG_SECRET_MAX, text);
+    if (error == EFBIG)
+        file_fault(c, f,
+                   f->is_list ? "is larger than 64 MiB; is it the right file?"
+                              : "is larger than 64 KiB; is it the right file?");
+    else if (error == EILSEQ)
+        file_fault(c, f, "is binary; save it as text");
+    else if (error != 0)
+        read_fault(c, f, error);
+    return error == 0 ? secret_text_trim((char *)text->data) : NULL;
 }
 
 /* @path is NULL if the secret was given directly. */
@@ -101,25 +106,11 @@ static void warn_if_doubtful(struct config *c, const char *key, const char *secr
                 key, path != NULL ? path : "the value", doubt);
 }
 
-/* Reads the file into @text, which holds CONFIG_SECRET_MAX + 1 zeros. Returns the secret
- * within it, or NULL after it has added a fault. */
-static const char *read_secret(struct config *c, const struct secret_file *f, char *text)
+/* Returns the secret within @text, or NULL after it has added a fault. */
+static const char *read_secret(struct config *c, const struct secret_file *f, struct dun_buf *text)
 {
-    int fd = open_secret(c, f);
-    if (fd < 0) return NULL;
-    ssize_t len = read_up_to(fd, text, CONFIG_SECRET_MAX + 1);
-    if (len < 0) read_fault(c, f, errno);
-    close(fd);
-    if (len < 0) return NULL;
-    if (len > CONFIG_SECRET_MAX) {
-        file_fault(c, f, "is larger than 64 KiB; is it the right file?");
-        return NULL;
-    }
-    if (memchr(text, '\0', (size_t)len) != NULL) {
-        file_fault(c, f, "is binary or UTF-16; save the secret as UTF-8 text");
-        return NULL;
-    }
-    char *secret = secret_text_trim(text);
+    char *secret = read_text(c, f, text);
+    if (secret == NULL) return NULL;
     if (!f->multiline) secret = secret_text_trim_blank_lines(secret);
     if (!f->multiline && secret[0] == '\0') {
         file_fault(c, f, "is empty; write the secret into it");
@@ -137,11 +128,10 @@ static const char *read_secret(struct config *c, const struct secret_file *f, ch
 /* Sets @key to the content of the file, with the same checks as any other value. */
 static void set_from_file(struct config *c, const char *key, const struct secret_file *f)
 {
-    char *text = dun_calloc(1, CONFIG_SECRET_MAX + 1);
-    const char *secret = read_secret(c, f, text);
+    struct dun_buf text = {};
+    const char *secret = read_secret(c, f, &text);
     if (secret != NULL) config_set(c, key, secret, *f->at);
-    sodium_memzero(text, CONFIG_SECRET_MAX + 1);
-    dun_free(text);
+    dun_text_file_wipe(&text);
 }
 
 /* ---- value or file ---- */
@@ -312,11 +302,10 @@ static char *read_password(struct config *c, const char *key, const char *path,
 {
     const struct secret_file f = {key,   path,  at,
                                   false, false, "name the file that holds the password"};
-    char *text = dun_calloc(1, CONFIG_SECRET_MAX + 1);
-    const char *secret = read_secret(c, &f, text);
+    struct dun_buf text = {};
+    const char *secret = read_secret(c, &f, &text);
     char *password = secret == NULL ? NULL : dun_strdup(secret);
-    sodium_memzero(text, CONFIG_SECRET_MAX + 1);
-    dun_free(text);
+    dun_text_file_wipe(&text);
     return password;
 }
 
@@ -327,35 +316,10 @@ static char *read_users_file(struct config *c, const char *key, const char *path
 {
     const struct secret_file f = {key,  path, config_source_of(c, key),
                                   true, true, "name the file that lists the users or their rights"};
-    int fd = path == NULL ? -1 : open_secret(c, &f);
-    if (fd < 0) return NULL;
-    ssize_t n = 1;
-    while (n > 0 && text->len <= USERS_FILE_MAX) {
-        dun_buf_reserve(text, CONFIG_SECRET_MAX);
-        n = read_up_to(fd, (char *)text->data + text->len, CONFIG_SECRET_MAX);
-        if (n > 0) text->len += (size_t)n;
-    }
-    if (n < 0) read_fault(c, &f, errno);
-    close(fd);
-    if (n < 0) return NULL;
-    if (text->len > USERS_FILE_MAX) {
-        file_fault(c, &f, "is larger than 64 MiB; is it the right file?");
-        return NULL;
-    }
-    if (memchr(text->data, '\0', text->len) != NULL) {
-        file_fault(c, &f, "is binary or UTF-16; save it as UTF-8 text");
-        return NULL;
-    }
+    char *all = path == NULL ? NULL : read_text(c, &f, text);
     /* The users' file may take all its passwords from elsewhere, which its reader finds out. */
-    if (path == c->mqtt.password_file) config_warn_if_public(c, key, path, f.at);
-    dun_buf_byte(text, '\0');
-    return secret_text_trim((char *)text->data);
-}
-
-static void wipe_text(struct dun_buf *text)
-{
-    if (text->len != 0) sodium_memzero(text->data, text->len);
-    dun_buf_deinit(text);
+    if (all != NULL && path == c->mqtt.password_file) config_warn_if_public(c, key, path, f.at);
+    return all;
 }
 
 /* It is no error, because a fleet may begin without devices. */
@@ -375,13 +339,13 @@ void config_read_users(struct config *c, char *const *environ_)
     if (text != NULL) config_read_users_text(c, c->mqtt.users_file, text, environ_);
     if (text != NULL && c->mqtt.users.mentions == mentions)
         warn_of_empty(c, "mqtt.users_file", c->mqtt.users_file, "user");
-    wipe_text(&yaml);
+    dun_text_file_wipe(&yaml);
     mentions = c->mqtt.users.mentions;
     text = read_users_file(c, "mqtt.password_file", c->mqtt.password_file, &hashes);
     if (text != NULL) config_users_read_hashes(c, c->mqtt.password_file, text);
     if (text != NULL && c->mqtt.users.mentions == mentions)
         warn_of_empty(c, "mqtt.password_file", c->mqtt.password_file, "user");
-    wipe_text(&hashes);
+    dun_text_file_wipe(&hashes);
     text = read_users_file(c, "mqtt.acl_file", c->mqtt.acl_file, &acl);
     if (text != NULL && !config_users_read_acl(c, text))
         warn_of_empty(c, "mqtt.acl_file", c->mqtt.acl_file, "rule");

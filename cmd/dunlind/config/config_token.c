@@ -2,10 +2,11 @@
 #include "cmd/dunlind/config/config_token.h"
 
 #include "base/addr.h"
+#include "base/text_file.h"
 #include "transport/codec/json.h"
-#include "transport/codec/utf8.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -49,14 +50,11 @@ static void origin_fault(const struct origin *o, const char *what, struct dun_sl
 
 static bool read_file(const struct origin *o, struct dun_buf *text)
 {
-    FILE *f = fopen(o->name, "re");
-    dun_buf_reserve(text, FILE_MAX + 1);
-    if (f != NULL) text->len = fread(text->data, 1, FILE_MAX + 1, f);
-    int error = f == NULL ? errno : ferror(f) != 0 ? EISDIR : text->len > FILE_MAX ? EFBIG : 0;
-    if (f != NULL) fclose(f);
+    int error = dun_text_file_read(open(o->name, O_RDONLY | O_CLOEXEC), FILE_MAX, text);
     if (error != 0)
-        config_fault(o->c, config_source_of(o->c, o->key), "%s: cannot read %.200s: %s", o->key,
-                     o->name, strerror(error));
+        config_fault(o->c, config_source_of(o->c, o->key), "%s: cannot read %.200s: %s%s", o->key,
+                     o->name, dun_text_file_error(error),
+                     error == EILSEQ ? "; convert DER with openssl" : "");
     return error == 0;
 }
 
@@ -66,10 +64,7 @@ static void refuse_keys(const struct origin *o, struct dun_slice text, bool is_s
     struct dun_slice unused = dun_buf_view(&o->unused), detail = {0};
     if (unused.len > 0)
         detail = dun_slice_take(&unused, '\n');
-    else if (text.len > 0 && memchr(text.data, '\0', text.len) != NULL)
-        detail = dun_slice_str(
-            "it is binary or UTF-16; save it as UTF-8 text, or convert DER with openssl");
-    else if (is_set && json_error_place(utf8_skip_bom(text), place))
+    else if (is_set && json_error_place(text, place))
         detail = dun_slice_str(place);
     else
         detail = dun_slice_str(is_set ? "write {\"keys\": [KEY, ...]}"

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/text.h"
+#include "base/text_file.h"
 #include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "cmd/yaml_anchors.h"
@@ -20,6 +21,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -611,28 +613,18 @@ static void take_keys(const struct file *f, const char *section, const yaml_node
 
 /* ---- the file ---- */
 
-static bool slurp(struct config *c, const char *path, char **text, size_t *len)
+static bool slurp(struct config *c, const char *path, struct dun_buf *text)
 {
     const struct config_source at = {.from = dun_slice_str(path)};
-    FILE *f = fopen(path, "re");
-    if (f == NULL) {
-        config_fault(c, &at, "cannot be read: %s", strerror(errno));
-        return false;
-    }
-    *text = dun_calloc(1, FILE_MAX + 2); /* ends with a NUL */
-    *len = fread(*text, 1, FILE_MAX + 1, f);
-    int failed = ferror(f) != 0 ? errno : 0; /* a directory, for instance */
-    fclose(f);
-    if (failed == 0 && *len <= FILE_MAX) return true;
-    if (failed != 0)
-        config_fault(c, &at, "cannot be read: %s", strerror(failed));
-    else if (strstr(*text, "mqtt:") != NULL)
-        config_fault(c, &at, "is larger than %d bytes; move the users of MQTT to mqtt.users_file",
-                     FILE_MAX);
-    else
-        config_fault(c, &at, "is larger than %d bytes; is it the right file?", FILE_MAX);
-    dun_free(*text);
-    return false;
+    int error = dun_text_file_read(open(path, O_RDONLY | O_CLOEXEC), FILE_MAX, text);
+    if (error == EFBIG)
+        config_fault(c, &at, "is larger than %d bytes; %s", FILE_MAX,
+                     memmem(text->data, text->len, "mqtt:", strlen("mqtt:")) != NULL
+                         ? "move the users of MQTT to mqtt.users_file"
+                         : "is it the right file?");
+    else if (error != 0)
+        config_fault(c, &at, "cannot be read: %s", dun_text_file_error(error));
+    return error == 0;
 }
 
 /* Does the line have "[...:...]:" and a port, without a quote before it? YAML takes that for a list. */
@@ -851,15 +843,19 @@ static bool read_text(struct file f, const char *text, size_t len)
 
 bool config_read_file(struct config *c, const char *path, char *const *environ_)
 {
-    char *text;
-    size_t len, faults_before = c->faults.len;
+    struct dun_buf bytes = {};
+    size_t faults_before = c->faults.len;
     bool has_namespace[DUN_NAMESPACES_MAX] = {false};
-    if (!slurp(c, path, &text, &len)) return false;
-    bool is_whole = read_text(
-        (struct file){.c = c, .path = path, .variables = environ_, .has_namespace = has_namespace},
-        text, len);
-    if (c->faults.len > faults_before) suggest_import(c, path, text, faults_before);
-    dun_free(text);
+    bool is_whole = slurp(c, path, &bytes);
+    if (is_whole) {
+        const char *text = (const char *)bytes.data;
+        is_whole = read_text(
+            (struct file){
+                .c = c, .path = path, .variables = environ_, .has_namespace = has_namespace},
+            text, bytes.len);
+        if (c->faults.len > faults_before) suggest_import(c, path, text, faults_before);
+    }
+    dun_text_file_wipe(&bytes);
     return is_whole;
 }
 

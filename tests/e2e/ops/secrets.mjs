@@ -70,7 +70,8 @@ story('each secret has both forms, the same errors, and is never printed', async
     await expect(from(scratchDir()), 78, /Is a directory/);
     await expect(from(file('\n')), 78, /is empty|holds no key/);
     await expect(from(file(value.repeat(2000))), 78, /larger than 64 KiB/);
-    await expect(from(file(Buffer.from(`\ufeff${value}`, 'utf16le'))), 78, /UTF-16/);
+    await expect(from(file(Buffer.from(`\ufeff${value}\r\n`, 'utf16le'))), 0, /^$/);
+    await expect(from(file(Buffer.from(value, 'utf16le'))), 78, /is binary/);
     await expect(from(file(`${value}\nmore\n`)), 78, /more than one line|:2: not a key/);
     await expect(from(file('...\n')), 78, /placeholder|not a key/);
   }
@@ -197,19 +198,22 @@ story('a secret keeps its blanks, and an API key also works without them', async
   (await connected(peer, { token: made.stdout.trim() })).close();
   const published = await tool('pub', 'news', '1', '--server', peer.url, '--api-key-file', keyFile);
   assert.deepEqual([published.status, published.stderr], [0, '']);
-  const wide = await tool('token', '--secret-file', file(Buffer.from(`\ufeff${hmac}\r\n`, 'utf16le')));
-  assert.deepEqual([wide.status, wide.stdout], [64, '']);
-  assert.match(wide.stderr, /is binary or UTF-16/);
+  const wide = (text) => tool('token', '--user', 'ann', '--exp', '0', '--secret-file', file(Buffer.from(text, 'utf16le')));
+  assert.equal((await wide(`\ufeff\r\n${hmac}\r\n`)).stdout.trim(), token(hmac));
+  const unmarked = await wide(hmac);
+  assert.deepEqual([unmarked.status, unmarked.stdout], [64, '']);
+  assert.match(unmarked.stderr, /is binary/);
 });
 
 if (withKafka)
-  story('a file with a token for Kafka may have a byte order mark, but not be UTF-16', async () => {
+  story('a file with a token for Kafka may have a byte order mark, and be UTF-16 with one', async () => {
     const login = 'librdkafka: {security.protocol: sasl_ssl, sasl.mechanisms: OAUTHBEARER}';
     const yaml = (content) => `kafka: {brokers: [127.0.0.1:1], topics: [t], oauth_token_file: ${file(content)}, ${login}}\n`;
     const checked = (content) => run(dunlind, ['--dev', '--check', '--config', file(yaml(content))]).exited;
     assert.equal((await checked('\ufeff abc\r\n')).status, 0);
     assert.match((await checked('\ufeff\r\n')).stderr, /oauth_token_file: \S+ empty/);
-    assert.match((await checked(Buffer.from('\ufeffabc', 'utf16le'))).stderr, /oauth_token_file: \S+ binary or UTF-16/);
+    assert.equal((await checked(Buffer.from('\ufeffabc', 'utf16le'))).status, 0);
+    assert.match((await checked(Buffer.from('abc', 'utf16le'))).stderr, /oauth_token_file: \S+ it is binary/);
   });
 
 story('a later source overrides either form; one source cannot have both', async () => {

@@ -230,7 +230,8 @@ story('every key of a PEM file counts', async () => {
   const check = async (key, name, text) =>
     (await run(dunlind, ['--check', '--set', 'token.audience=app', '--set', `token.${key}=${join(scratchDir(), file(name, text))}`]).exited).stderr;
   assert.match(await check('public_keys', 'nine.pem', blocks[0].repeat(9)), /9 keys for RS256 have no kid, and only the first 8/);
-  assert.match(await check('public_keys', 'wide.pem', Buffer.from(`\ufeff${blocks[0]}`, 'utf16le')), /UTF-16/);
+  assert.doesNotMatch(await check('public_keys', 'wide.pem', Buffer.from(`\ufeff${blocks[0]}`, 'utf16le')), /wide.pem/);
+  assert.match(await check('public_keys', 'key.der', pss.publicKey.export({ type: 'spki', format: 'der' })), /binary.*convert DER/);
   assert.match(await check('jwks_file', 'comma.json', '{"keys": [\n{},]}'), /invalid JSON at line 2, column 4/);
 });
 

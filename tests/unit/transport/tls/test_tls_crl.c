@@ -270,7 +270,7 @@ static void a_list_that_cannot_be_read_is_not_skipped(void **state)
     assert_refused("damaged");
     add_list("root", 9, 1);
     add_pasted_list("", dun_slice("\n", 2));
-    assert_refused("UTF-16");
+    assert_refused("is binary");
 }
 
 #define NUMBER(n) "2.5.29.20=DER:02:01:0" #n
