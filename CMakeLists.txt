@@ -115,7 +115,7 @@ endfunction()
 
 dun_library(dun_base DIRS base LINK Msgpack::C ${UNISTRING_LIBRARY} Threads::Threads)
 dun_library(dun_store DIRS store store/backlog store/journal store/pattern store/retention store/sessions
-            LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
+            store/state LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
 # Some builds of libxxhash can choose the processor's widest instructions when they run.
 include(CheckSymbolExists)
 set(CMAKE_REQUIRED_LIBRARIES PkgConfig::XXHASH)

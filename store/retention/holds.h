@@ -10,7 +10,7 @@
 #define DUN_STORE_RETENTION_HOLDS_H
 
 #include "base/mp.h"
-#include "store/retention/parked.h"
+#include "store/state/parked.h"
 
 enum {
     STORE_HOLD_LAP_MS = 20000, /* a peer asks so often for each of its channels */

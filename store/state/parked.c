@@ -1,5 +1,5 @@
-/* store/retention/parked.c: see the header. */
-#include "store/retention/parked.h"
+/* store/state/parked.c: see the header. */
+#include "store/state/parked.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* store/retention/parked.h: the positions (epoch and seq) of channels that the store has dropped.
+/* store/state/parked.h: the positions (epoch and seq) of channels that the store has dropped.
  * Why: a client that returns to a dropped channel has missed nothing, and must not be told of a
  * loss. So the store keeps the position, in a fifth of the memory, and the next publish continues
  * from it. When a slot of the table is full, its oldest position is forgotten, and that channel
@@ -10,8 +10,8 @@
  *     one channel changes the epoch of few others.
  * A feed uses this type a second time, only as a bounded table of moves (ingest.c). There,
  * `evicted` marks a channel's first message, which is no move. */
-#ifndef DUN_STORE_RETENTION_PARKED_H
-#define DUN_STORE_RETENTION_PARKED_H
+#ifndef DUN_STORE_STATE_PARKED_H
+#define DUN_STORE_STATE_PARKED_H
 
 #include "base/slice.h"
 

@@ -1,7 +1,7 @@
-/* Claims of store/retention/parked.h. */
+/* Claims of store/state/parked.h. */
 #include "tests/unit/store/fixture.h"
 
-#include "store/retention/parked.h"
+#include "store/state/parked.h"
 
 enum { ROOM = STORE_PARKED_SLOTS * STORE_PARKED_PER_SLOT };
 
