@@ -1,9 +1,12 @@
 /* store/check.c: asserts the invariants of store.h and of the parts. For tests and simulation. */
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
+#include "store/group.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_index.h"
 #include "store/retention/evict.h"
 #include "store/retention/retention.h"
+#include "store/retention/share.h"
 #include "store/sessions/table.h"
 
 static void check_parked(const struct store_group *g)

@@ -3,6 +3,8 @@
 
 #include "base/arena.h"
 #include "store/backlog/backlog.h"
+#include "store/group.h"
+#include "store/pattern/tree_blocks.h"
 #include "store/retention/retention.h"
 
 enum {

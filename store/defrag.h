@@ -8,7 +8,7 @@
 #ifndef DUN_STORE_DEFRAG_H
 #define DUN_STORE_DEFRAG_H
 
-#include "store/group.h"
+#include "store/state/store_state.h"
 
 /* Works in proportion to the size of the new message @m, which may be NULL. So no flood outruns it. */
 void store_defrag_after(struct store *s, const struct store_msg *m);

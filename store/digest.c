@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mp.h"
 #include "store/record.h"
+#include "store/retention/holds.h"
 #include "store/sessions/table.h"
 
 static void write_parked(struct dun_buf *b, const struct store_group *g)

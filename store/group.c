@@ -6,7 +6,11 @@
 #include "store/backlog/backlog.h"
 #include "store/pattern.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_blocks.h"
+#include "store/pattern/tree_index.h"
+#include "store/retention/holds.h"
 #include "store/retention/retention.h"
+#include "store/retention/share.h"
 #include "store/sessions/table.h"
 
 enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };

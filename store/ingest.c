@@ -4,7 +4,10 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/feed_rules.h"
+#include "store/group.h"
+#include "store/pattern/tree_index.h"
 #include "store/retention/evict.h"
+#include "store/retention/holds.h"
 #include "store/retention/retention.h"
 #include "store/runs.h"
 

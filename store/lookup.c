@@ -1,6 +1,6 @@
 /* store/lookup.c: finds a channel or a namespace by name; see store.h and group.h. */
-#include "store/group.h"
 
+#include "store/group.h"
 #include "store/pattern.h"
 
 #include <sodium.h>

@@ -2,9 +2,9 @@
 #include "store/recent.h"
 
 #include "base/assert.h"
-#include "store/group.h"
 #include "store/internal_channels.h"
 #include "store/pattern/part.h"
+#include "store/state/store_state.h"
 
 #include <string.h>
 

@@ -2,9 +2,12 @@
 #include "store/record.h"
 
 #include "base/alloc.h"
+#include "store/group.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_index.h"
+#include "store/retention/share.h"
 #include "store/sessions/table.h"
 #include "store/state_memory.h"
 

@@ -2,7 +2,7 @@
 #include "store/skips.h"
 
 #include "base/alloc.h"
-#include "store/group.h"
+#include "store/state/store_state.h"
 
 void store_missed_add(struct store_missed **set, uint32_t slot)
 {

@@ -4,11 +4,15 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/backlog/copy.h"
+#include "store/group.h"
 #include "store/pattern/tree.h"
 #include "store/record.h"
 #include "store/retention/evict.h"
+#include "store/retention/holds.h"
 #include "store/retention/retention.h"
+#include "store/retention/share.h"
 #include "store/sessions/table.h"
+#include "store/skips.h"
 
 enum { HEAD_ELEMENTS = 6 };
 

@@ -6,9 +6,11 @@
 #include "store/backlog/copy.h"
 #include "store/backlog/rules.h"
 #include "store/record.h"
+#include "store/retention/holds.h"
 #include "store/retention/retention.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/table.h"
+#include "store/skips.h"
 
 enum { CHUNK_SPARE = 4096 }; /* for the record that fills a chunk, so that most need no realloc */
 

@@ -4,9 +4,10 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/deletion.h"
-#include "store/group.h"
 #include "store/pattern.h"
 #include "store/pattern/tree_index.h"
+#include "store/sessions/users.h"
+#include "store/state/store_state.h"
 
 enum {
     VALUE_OVERHEAD =
@@ -188,6 +189,11 @@ void store_value_set(struct store_values *t, struct store_channel *c, struct sto
     t->bytes += cost_of_value(v);
     if (v->user != NULL) session_user_charge(v->user, before, cost_of_value(v));
     join_lane(t, v, ttl_ms);
+}
+
+struct dun_blob *store_value_user(const struct store_value *v)
+{
+    return v->user == NULL ? NULL : v->user->name;
 }
 
 static void move_charge(struct store_value *v, struct session_user *user)

@@ -12,8 +12,8 @@
 #define DUN_STORE_VALUES_H
 
 #include "store/channel.h"
-#include "store/sessions/users.h"
 
+struct session_user;
 struct store_group;
 
 struct store_lane {
@@ -83,9 +83,6 @@ const struct store_channel *store_values_seek(const struct store_values *t, stru
 uint64_t store_values_check(const struct store_values *t);
 
 /* Returns the name of the user of @v, or NULL for the common user. */
-static inline struct dun_blob *store_value_user(const struct store_value *v)
-{
-    return v->user == NULL ? NULL : v->user->name;
-}
+struct dun_blob *store_value_user(const struct store_value *v);
 
 #endif

@@ -67,6 +67,7 @@ dun_unit_tests(store/journal dun_store)
 dun_unit_tests(store/pattern dun_store)
 dun_unit_tests(store/retention dun_store)
 dun_unit_tests(store/sessions dun_store)
+dun_unit_tests(store/state dun_store)
 dun_unit_tests(cluster dun_cluster)
 # This host takes the place of the node's, which the linker then leaves in its library.
 add_library(dun_test_edge_host STATIC unit/cluster/edge/fake_host.c)

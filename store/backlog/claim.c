@@ -3,6 +3,8 @@
 
 #include "store/envelope.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_index.h"
+#include "store/retention/share.h"
 
 enum {
     CLAIM_COST = sizeof(struct backlog_claim) + sizeof(void *),

@@ -3,7 +3,9 @@
 
 #include "store/backlog/internal.h"
 #include "store/envelope.h"
+#include "store/group.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_index.h"
 
 enum { LACK_ELEMENTS = 2 };
 

@@ -10,8 +10,8 @@
 
 #include "store/backlog/backlog.h"
 #include "store/backlog/claim.h"
-#include "store/group.h"
 #include "store/pattern.h"
+#include "store/state/store_state.h"
 
 struct backlog {
     struct dun_map_node node;

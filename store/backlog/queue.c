@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "store/backlog/rules.h"
 #include "store/envelope.h"
+#include "store/retention/share.h"
 
 static const uint64_t plus = 1, minus = UINT64_MAX; /* as factors of unsigned sums */
 

@@ -2,25 +2,9 @@
 #ifndef DUN_STORE_BACKLOG_REPORT_H
 #define DUN_STORE_BACKLOG_REPORT_H
 
-#include "base/limits.h"
-
-#include <stdint.h>
+#include "store/state/losses.h"
 
 enum { STORE_LARGEST_BACKLOGS = 5 };
-
-enum store_loss_cause {
-    STORE_LOSS_MEMORY, /* store.max_memory, or the namespace's */
-    STORE_LOSS_TTL,    /* history_ttl */
-    STORE_LOSS_CAUSES
-};
-
-/* The owed messages that this peer has given up since it started. Each counts once. */
-struct store_losses {
-    uint64_t count[STORE_LOSS_CAUSES];
-    uint64_t last_ms; /* its group's clock at the last loss */
-    enum store_loss_cause last_cause;
-    char last_filter[DUN_CHANNEL_MAX + 1]; /* with the tree's root; empty: there was no loss */
-};
 
 struct store_backlog {
     char filter[DUN_CHANNEL_MAX + 1]; /* with the tree's root, and without the name of a share */

@@ -4,9 +4,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/group.h"
 #include "store/internal_channels.h"
 #include "store/journal/journal_rules.h"
+#include "store/state/store_state.h"
 
 enum { SEGMENT_BYTES_MIN = 1 << 20, SEGMENT_BYTES_MAX = 64 << 20, STEP_BYTES = 256 << 10 };
 

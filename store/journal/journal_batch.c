@@ -4,8 +4,8 @@
 #include "store/journal/journal_internal.h"
 
 #include "base/assert.h"
-#include "store/group.h"
 #include "store/journal/journal_rules.h"
+#include "store/state/store_state.h"
 
 enum {
     EXPIRY_MS = 1000, /* expired messages alone cause a batch after so long */

@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "store/backlog/backlog.h"
-#include "store/group.h"
 #include "store/record.h"
+#include "store/state/store_state.h"
 
 enum {
     SOON_MS = 15 * 60 * 1000,

@@ -3,8 +3,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/group.h"
 #include "store/pattern/part.h"
+#include "store/pattern/tree_index.h"
+#include "store/state/store_state.h"
 
 enum { STEP_WORK = 256, SEEK_WORK = 8, COUNT_MAX = 4096 /* messages in a page */ };
 

@@ -2,7 +2,9 @@
 #include "store/pattern/tree.h"
 
 #include "base/assert.h"
+#include "store/group.h"
 #include "store/pattern.h"
+#include "store/pattern/tree_index.h"
 #include "store/pattern/tree_rules.h"
 
 uint64_t tree_head(const struct store_group *g)

@@ -10,8 +10,8 @@
 #ifndef DUN_STORE_PATTERN_TREE_H
 #define DUN_STORE_PATTERN_TREE_H
 
-#include "store/group.h"
 #include "store/pattern.h"
+#include "store/state/store_state.h"
 
 /* The seq of the newest message of the group's trees. */
 uint64_t tree_head(const struct store_group *g);

@@ -6,15 +6,9 @@
 #ifndef DUN_STORE_PATTERN_TREE_BLOCKS_H
 #define DUN_STORE_PATTERN_TREE_BLOCKS_H
 
-#include "base/map.h"
-#include "store/msg.h"
+#include "store/state/store_state.h"
 
 enum { TREE_BLOCK_OFFSETS = 64 };
-
-/* Zero-initialise to start. */
-struct tree_blocks {
-    struct dun_map map;
-};
 
 uint64_t tree_blocks_bytes(const struct tree_blocks *t);
 /* @m has been linked into its namespace's list, and has its owner. */

@@ -1,6 +1,8 @@
 /* store/pattern/tree_drop.c: replaces a channel of a tree by a mark; see tree.h. */
 #include "store/pattern/tree.h"
 
+#include "store/group.h"
+#include "store/pattern/tree_index.h"
 #include "store/pattern/tree_rules.h"
 
 void tree_drop(struct store *s, struct store_group *g, struct store_channel *c)

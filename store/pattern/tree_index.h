@@ -11,7 +11,7 @@
 #ifndef DUN_STORE_PATTERN_TREE_INDEX_H
 #define DUN_STORE_PATTERN_TREE_INDEX_H
 
-#include "store/channel.h"
+#include "store/state/store_state.h"
 
 enum tree_measure {
     TREE_NEWEST, /* the seq of the channel's newest message */
@@ -37,11 +37,6 @@ struct tree_entry {
 };
 
 _Static_assert(sizeof(struct tree_entry) == STORE_TREE_ENTRY_SIZE, "the channel makes room for it");
-
-/* Zero-initialise to start. */
-struct tree_index {
-    struct tree_entry *root;
-};
 
 /* @c is `indexed`, and already in its group's table, which gives it its hash. */
 void tree_index_insert(struct tree_index *index, struct store_channel *c);

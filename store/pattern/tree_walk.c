@@ -7,9 +7,13 @@
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
 #include "store/deletion.h"
+#include "store/group.h"
 #include "store/pattern.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_blocks.h"
+#include "store/pattern/tree_index.h"
 #include "store/pattern/tree_rules.h"
+#include "store/retention/share.h"
 
 enum {
     STEP_WORK = 256,

@@ -9,6 +9,7 @@
 #include "store/deletion.h"
 #include "store/group.h"
 #include "store/pattern.h"
+#include "store/pattern/tree_index.h"
 
 struct search {
     const struct value_list *list;

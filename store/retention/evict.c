@@ -4,7 +4,9 @@
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
 #include "store/backlog/rules.h"
+#include "store/group.h"
 #include "store/retention/retention.h"
+#include "store/retention/share.h"
 
 enum {
     CUT_ALL = STORE_CUTS, /* leaves a channel nothing */

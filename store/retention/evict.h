@@ -14,7 +14,7 @@
 #ifndef DUN_STORE_RETENTION_EVICT_H
 #define DUN_STORE_RETENTION_EVICT_H
 
-#include "store/group.h"
+#include "store/state/store_state.h"
 
 /* Call it after the store has grown. It takes guards. */
 void store_evict(struct store *s);

@@ -3,8 +3,8 @@
 #include "store/retention/holds.h"
 
 #include "base/alloc.h"
-#include "store/group.h"
 #include "store/rules.h"
+#include "store/state/store_state.h"
 
 enum {
     FIRST_MS = 90 * 1000, /* the first lease is short, because many subscriptions are */

@@ -10,27 +10,11 @@
 #define DUN_STORE_RETENTION_HOLDS_H
 
 #include "base/mp.h"
-#include "store/state/parked.h"
+#include "store/state/store_state.h"
 
 enum {
     STORE_HOLD_LAP_MS = 20000, /* a peer asks so often for each of its channels */
     STORE_HOLDS_SHARE = 8      /* of max_memory; a peer asks for no new holds beyond it */
-};
-
-struct store;
-struct store_channel;
-struct store_group;
-struct store_hold_slot;
-
-/* Zero-initialise to start. */
-struct store_holds {
-    struct store_hold_slot
-        *slots;         /* as those of the parked positions; NULL until the first request */
-    uint64_t parked_ms; /* no channel with a later publish has been parked since */
-    uint64_t bytes;
-    uint64_t end_ms;   /* while there are holds, none ends before this */
-    uint64_t since_ms; /* local: when this peer began to ask for holds; 0: it does not */
-    uint64_t now_ms;   /* local: the time of the last trim, for readers */
 };
 
 /* Reader. Do the channels of @group need holds? Once that is true, ask for all of them at once. */

@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "store/deletion.h"
 #include "store/group.h"
+#include "store/retention/holds.h"
+#include "store/retention/share.h"
 
 enum {
     IDLE_SHORT_MS = 10000, /* an empty channel is dropped after this when memory is short, */

@@ -5,9 +5,11 @@
 #include "base/assert.h"
 #include "store/backlog/copy.h"
 #include "store/backlog/rules.h"
+#include "store/group.h"
 #include "store/pattern/tree.h"
 #include "store/record.h"
 #include "store/retention/evict.h"
+#include "store/retention/share.h"
 
 enum { FULL_SHARE = 256 /* a limit with less than this part free is reached */ };
 

@@ -5,6 +5,9 @@
 #include "store/backlog/backlog.h"
 #include "store/deletion.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_blocks.h"
+#include "store/pattern/tree_index.h"
+#include "store/retention/share.h"
 
 /* ---- walks ---- */
 

@@ -4,7 +4,7 @@
 #ifndef DUN_STORE_RETENTION_RETENTION_H
 #define DUN_STORE_RETENTION_RETENTION_H
 
-#include "store/group.h"
+#include "store/state/store_state.h"
 
 /* Keeps @m, the newest of @c, with a reference of its own, if the namespace has history here. */
 void store_retention_add(const struct store *s, struct store_group *g, struct store_channel *c,

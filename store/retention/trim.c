@@ -2,8 +2,11 @@
 #include "base/assert.h"
 #include "store/backlog/backlog.h"
 #include "store/defrag.h"
+#include "store/group.h"
 #include "store/retention/evict.h"
+#include "store/retention/holds.h"
 #include "store/retention/retention.h"
+#include "store/retention/share.h"
 
 enum {
     TRIM_BATCH = 1000, /* messages per hold of a guard, so a reader waits for microseconds only */

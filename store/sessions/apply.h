@@ -10,7 +10,7 @@
 #ifndef DUN_STORE_SESSIONS_APPLY_H
 #define DUN_STORE_SESSIONS_APPLY_H
 
-#include "store/group.h"
+#include "store/state/store_state.h"
 
 /* Sets *@user to that of the connection in the fence of @o.
  * Errors: DUN_E_CONFLICT (1) refuses the fence; DUN_E_STATE_FULL its packet identifier has no room. */

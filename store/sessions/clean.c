@@ -1,10 +1,10 @@
 /* store/sessions/clean.c: see the header. */
 #include "store/sessions/clean.h"
 
-#include "store/group.h"
 #include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/table.h"
+#include "store/state/store_state.h"
 #include "store/state_memory.h"
 
 enum {

@@ -3,8 +3,8 @@
  * bits of the id, so each bucket holds one unbroken range of ranks, whatever the size of the map. */
 #include "store/sessions/list.h"
 
-#include "store/group.h"
 #include "store/sessions/events.h"
+#include "store/state/store_state.h"
 
 static uint64_t reverse_bits(uint64_t v)
 {

@@ -1,9 +1,10 @@
 /* store/sessions/route.c: what the holders of routes read; see the header. */
-#include "store/group.h"
 #include "store/pattern.h"
 #include "store/pattern/tree.h"
+#include "store/pattern/tree_index.h"
 #include "store/retention/share.h"
 #include "store/sessions/route_table.h"
+#include "store/state/store_state.h"
 
 static const struct session_route *find_route(const struct store *s, struct route_key key)
 {

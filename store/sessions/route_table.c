@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/name.h"
-#include "store/group.h"
 #include "store/sessions/rules.h"
+#include "store/state/store_state.h"
 
 /* An import keeps its positions while it is not configured, until newer routes need its place. */
 enum { KEPT_MAX = 64 };

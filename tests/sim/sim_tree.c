@@ -9,9 +9,9 @@
 #include "sim.h"
 
 #include "base/alloc.h"
-#include "store/group.h"
 #include "store/pattern.h"
 #include "store/pattern/tree_walk.h"
+#include "store/state/store_state.h"
 
 #include <stdio.h>
 

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "store/backlog/backlog.h"
 #include "store/backlog/claim.h"
+#include "store/group.h"
 #include "store/retention/retention.h"
 
 #include <stdlib.h>

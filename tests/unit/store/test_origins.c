@@ -1,7 +1,7 @@
 /* Claims of store/origins.h, through the store. */
 #include "tests/unit/store/fixture.h"
 
-#include "store/group.h"
+#include "store/state/store_state.h"
 #include "store/stream.h"
 
 enum { IDLE_MS = STORE_ORIGIN_IDLE_MS };

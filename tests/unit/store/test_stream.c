@@ -1,8 +1,8 @@
 /* tests/unit/store/test_stream.c: a group is copied while it changes. */
 #include "tests/unit/store/fixture.h"
 
-#include "store/group.h"
 #include "store/internal_channels.h"
+#include "store/state/store_state.h"
 #include "store/stream.h"
 
 enum { OPS_MAX = 4096, CHANNELS = 40 };

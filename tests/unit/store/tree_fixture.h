@@ -4,6 +4,7 @@
 
 #include "fixture.h"
 
+#include "store/group.h"
 #include "store/pattern.h"
 #include "store/pattern/tree.h"
 #include "store/pattern/tree_walk.h"

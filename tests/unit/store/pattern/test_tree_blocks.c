@@ -2,6 +2,7 @@
 #include "tests/unit/store/tree_fixture.h"
 
 #include "store/internal_channels.h"
+#include "store/pattern/tree_blocks.h"
 
 enum { NS_T = 1, NS_U = 2 };
 

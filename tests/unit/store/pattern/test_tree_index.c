@@ -2,6 +2,7 @@
 #include "tests/unit/store/tree_fixture.h"
 
 #include "store/internal_channels.h"
+#include "store/pattern/tree_index.h"
 
 static uint64_t measure_of(const struct store_channel *c, enum tree_measure measure)
 {

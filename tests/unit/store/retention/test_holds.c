@@ -2,6 +2,7 @@
 #include "tests/unit/store/fixture.h"
 
 #include "store/internal_channels.h"
+#include "store/retention/holds.h"
 
 enum { ALL_SLOTS = 30000 /* so many drops make every slot forget */ };
 
