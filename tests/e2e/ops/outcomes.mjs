@@ -26,8 +26,12 @@ async function startMock(t, replies) {
   return mock;
 }
 
+let lastStart = Promise.resolve();
+
 async function expectStatus(t, command, replies, status) {
   const mock = await startMock(t, replies);
+  // Starting a process blocks this one, so the mocks get a turn between two starts.
+  await (lastStart = lastStart.then(() => new Promise(setImmediate)));
   const it = run(dunlin, [...command.split(' '), '--server', mock.url]);
   await until(`dunlin ${command} ends`, 120_000, () => it.status !== undefined);
   const label = `dunlin ${command} after ${JSON.stringify(replies)}: ${it.stderr}`;
