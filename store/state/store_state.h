@@ -4,10 +4,10 @@
 #define DUN_STORE_STATE_STORE_STATE_H
 
 #include "store/channel.h"
-#include "store/forgotten.h"
 #include "store/idempotency.h"
 #include "store/origins.h"
 #include "store/request.h"
+#include "store/state/forgotten.h"
 #include "store/state/losses.h"
 #include "store/state/parked.h"
 #include "store/state/share.h"

@@ -1,10 +1,10 @@
-/* store/forgotten.h: how far back a feed's group has forgotten the positions of channels.
+/* store/state/forgotten.h: how far back a feed's group has forgotten the positions of channels.
  * Why: the store may know nothing of a channel because it had no message, or because its position
  * found no room (parked.h). Only after the newest forgotten position is "no message" certain. Each
  * epoch counts its own seq, so each has an entry.
  * (1) store_forgotten_seq() is never below a seq that was added for this epoch. */
-#ifndef DUN_STORE_FORGOTTEN_H
-#define DUN_STORE_FORGOTTEN_H
+#ifndef DUN_STORE_STATE_FORGOTTEN_H
+#define DUN_STORE_STATE_FORGOTTEN_H
 
 #include <stdint.h>
 

@@ -1,5 +1,5 @@
-/* store/forgotten.c: see the header. */
-#include "store/forgotten.h"
+/* store/state/forgotten.c: see the header. */
+#include "store/state/forgotten.h"
 
 #include "base/alloc.h"
 

@@ -1,5 +1,5 @@
-/* Claims of store/forgotten.h. */
-#include "store/forgotten.h"
+/* Claims of store/state/forgotten.h. */
+#include "store/state/forgotten.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
