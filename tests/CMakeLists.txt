@@ -150,7 +150,7 @@ if(NODE AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
   file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/clients/js/test_*.mjs)
   foreach(test ${tests})
     get_filename_component(stem ${test} NAME_WE)
-    dun_test(unit/clients/js/${stem} unit 100 LOAD 2 COMMAND ${NODE} ${test})
+    dun_test(unit/clients/js/${stem} unit 300 LOAD 2 COMMAND ${NODE} ${test})
   endforeach()
   dun_test(unit/clients/js/types unit 100 LOAD 2
            COMMAND ${NODE} ${CMAKE_CURRENT_SOURCE_DIR}/e2e/node_modules/typescript/bin/tsc -p

@@ -1,7 +1,7 @@
 // The clients of one_name.mjs, in Node and in Chromium. Runs on the lab's machine `client`, with its name servers.
 // Arguments: URL CHANNEL. Prints a line of JSON for each subscription and message, and ends with its input.
 import { fileURLToPath } from 'node:url';
-import { createClient, events } from '../../clients/js/node.js';
+import { createClient, events } from '../../clients/js/index.js';
 import { Browser, servePages } from '../e2e/lib/browser.mjs';
 import { sleep, until } from '../e2e/lib/wait.mjs';
 import { Centrifuge } from '../e2e/node_modules/centrifuge/build/index.mjs';

@@ -40,7 +40,7 @@ class Top:
     def is_restored(self) -> bool:
         return self.has_usual_mode() and self.output.count(ENTER) == self.output.count(LEAVE)
 
-    def drawn(self) -> "Top":
+    def drawn(self) -> Top:
         self.until("a picture", lambda: FRAME_END in self.output and not self.has_usual_mode())
         return self
 

@@ -7,7 +7,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { join } from 'node:path';
 import { Centrifuge } from 'centrifuge';
-import { CompactSign, SignJWT, exportJWK, exportSPKI, generateKeyPair } from 'jose';
+import { CompactSign, SignJWT, exportJWK, exportSPKI } from 'jose';
 import WebSocket from 'ws';
 import { dunlind } from '../lib/env.mjs';
 import { newKeyPair } from '../lib/keys.mjs';
@@ -17,8 +17,8 @@ import { makeCertificate } from '../lib/tls.mjs';
 import { until } from '../lib/wait.mjs';
 
 const TRY_AGAIN = 100;
-const [rsa, otherRsa] = [await generateKeyPair('RS256'), await generateKeyPair('RS256')];
-const newEc = () => generateKeyPair('ES256');
+const [rsa, otherRsa] = [0, 1].map(() => newKeyPair('rsa', { modulusLength: 2048 }));
+const newEc = (namedCurve = 'P-256') => newKeyPair('ec', { namedCurve });
 const jwk = async (pair, more) => ({ ...(await exportJWK(pair.publicKey)), ...more });
 const token = (pair, alg, kid, claims = { sub: 'ann' }) =>
   new SignJWT(claims).setProtectedHeader({ alg, kid }).sign(pair.privateKey);
@@ -81,7 +81,7 @@ story('a key that was published just after a fetch is never refused for good', a
   const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
   for (const kid of ['two', 'two', undefined]) {
     // a new kid, a new key under that kid, and a key without one
-    const pair = await newEc();
+    const pair = newEc();
     provider.keys = [await jwk(pair, { kid })];
     assert.equal(await finalOutcome(provider.peer, token(pair, 'ES256', kid)), 'ok', kid);
   }
@@ -89,7 +89,7 @@ story('a key that was published just after a fetch is never refused for good', a
 
 story('a fetch that began before the token came, or that failed, proves nothing', async () => {
   const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
-  const [pair, forger] = [await newEc(), await newEc()];
+  const [pair, forger] = [newEc(), newEc()];
   const [good, forged] = [await token(pair, 'ES256', 'two'), await token(forger, 'ES256', 'two')];
   const held = (provider.held = []);
   assert.equal(await outcome(provider.peer, forged), TRY_AGAIN);
@@ -113,7 +113,7 @@ story('a fetch that began before the token came, or that failed, proves nothing'
 
 story('each token of a crowd gets its final answer after one fetch', async () => {
   const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
-  const withdrawn = await newEc();
+  const withdrawn = newEc();
   const crowd = Array.from({ length: 1000 }, (_, i) => token(withdrawn, 'ES256', 'two', { sub: `user${i}` }));
   for (const text of crowd) assert.equal(await outcome(provider.peer, text), TRY_AGAIN);
   // The crowd has used up the fetches that tokens may cause, so a reload forces one.
@@ -124,14 +124,14 @@ story('each token of a crowd gets its final answer after one fetch', async () =>
 
 story('forged tokens cause few fetches', async () => {
   const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
-  const [forger, start] = [await newEc(), performance.now()];
+  const [forger, start] = [newEc(), performance.now()];
   for (let i = 0; i < 30; i++) assert.equal(await outcome(provider.peer, token(forger, 'ES256', `k${i}`)), TRY_AGAIN);
   assert.ok(provider.asked <= 1 + 3 + Math.ceil((performance.now() - start) / 10_000), `${provider.asked} fetches`);
 });
 
 story('the SDK refreshes through a rotation, with a signer whose clock is ahead', async () => {
   const provider = await startProvider([await jwk(rsa, { kid: 'one' })]);
-  const pair = await newEc();
+  const pair = newEc();
   const replies = [];
   class NotingSocket extends WebSocket {
     constructor(...args) {
@@ -155,13 +155,13 @@ story('the SDK refreshes through a rotation, with a signer whose clock is ahead'
 
 async function ecWithLeadingZero() {
   for (;;) {
-    const pair = await generateKeyPair('ES512'); // every second one of this curve has it
+    const pair = newEc('P-521'); // every second one of this curve has it
     if (Buffer.from((await jwk(pair)).x, 'base64url')[0] === 0) return pair;
   }
 }
 
 story('keys are taken however they are encoded, and the rest is named', async () => {
-  const [short, ed] = [await ecWithLeadingZero(), await generateKeyPair('EdDSA')];
+  const [short, ed] = [await ecWithLeadingZero(), newKeyPair('ed25519')];
   const recode = async (pair, kid, member, change) => {
     const key = await jwk(pair, { kid });
     return { ...key, [member]: change(Buffer.from(key[member], 'base64url')) };
@@ -172,7 +172,7 @@ story('keys are taken however they are encoded, and the rest is named', async ()
     ops: await jwk(otherRsa, { key_ops: ['encrypt', 'wrapKey'] }),
     oaep: await jwk(otherRsa, { alg: 'RSA-OAEP' }),
     weak: await jwk(newKeyPair('rsa', { modulusLength: 1024 })),
-    koblitz: await jwk(await generateKeyPair('ES256K')),
+    koblitz: await jwk(newEc('secp256k1')),
     secret: { kty: 'oct', k: 'c2VjcmV0' },
     broken: { kty: 'RSA', n: '!', e: 'AQAB' },
   };
@@ -212,7 +212,7 @@ story('keys are taken however they are encoded, and the rest is named', async ()
 });
 
 story('every key of a PEM file counts', async () => {
-  const [ec, inline] = [await newEc(), await newEc()];
+  const [ec, inline] = [newEc(), newEc()];
   const pss = newKeyPair('rsa-pss', { modulusLength: 2048, hashAlgorithm: 'sha256' });
   const blocks = [
     (await exportSPKI(rsa.publicKey)).replaceAll('\n', '\r'),
