@@ -20,7 +20,7 @@ class ApiError(Exception):
     """The HTTP status, if the request failed as a whole."""
     idempotency_key: str | None = None
     channel: str | None = None
-    failures: list["ApiError"] = field(default_factory=list)
+    failures: list[ApiError] = field(default_factory=list)
     """The failed channels of a broadcast, or the failed commands of a batch. Each has its `index`."""
     index: int | None = None
     result: Any = None

@@ -35,7 +35,7 @@ NOT_SENT = Failure("it was not sent, because an earlier command failed or the ti
 
 @dataclass(eq=False, slots=True)
 class Item:
-    group: "Group"
+    group: Group
     command: Command
     channel: str | None
     ordered: bool  # It has a place in the lane of its channel.

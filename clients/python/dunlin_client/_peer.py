@@ -51,7 +51,7 @@ class GivenUpError(Exception):
 class Transfer(io.RawIOBase):
     """The socket of one request, which watches the deadline and the peer whenever it has to wait."""
 
-    def __init__(self, peer: "Peer", sock: socket.socket, deadline: float, patience: Patience | None) -> None:
+    def __init__(self, peer: Peer, sock: socket.socket, deadline: float, patience: Patience | None) -> None:
         self._peer = peer
         self._sock = sock
         self._deadline = deadline

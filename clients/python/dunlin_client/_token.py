@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
-import jwt
+lazy import jwt  # It loads cryptography, which a program that signs no token need not wait for.
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
@@ -70,7 +70,8 @@ def read_key(given: object) -> tuple[Any, str]:
 
 
 def sign_token(
-    secret_or_key: "str | bytes | PrivateKeyTypes",
+    # Without the quotes, inspect.signature() would fail on a name that only type checkers import.
+    secret_or_key: "str | bytes | PrivateKeyTypes",  # noqa: UP037
     claims: Mapping[str, Any],
     *,
     expires_in: float | None = None,
@@ -91,4 +92,4 @@ def sign_token(
         payload["iat"] = int(time.time())
     check_dates(payload)
     key, usual = read_key(secret_or_key)
-    return jwt.encode(payload, key, algorithm or usual, {"kid": key_id} if key_id else None)
+    return jwt.encode(payload, jwt.Key.load(key, algorithm or usual), headers={"kid": key_id} if key_id else None)

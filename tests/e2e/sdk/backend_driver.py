@@ -7,12 +7,14 @@ import socket
 import ssl
 import sys
 import threading
+import warnings
 from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
 from dunlin_client import Api, ApiError, AsyncApi, sign_token
 
+warnings.simplefilter("error", DeprecationWarning)  # Applications often run their own tests in this way.
 clients: list[Api | AsyncApi] = []
 names: dict[str, list[str]] = {}
 printing = threading.Lock()
