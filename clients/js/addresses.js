@@ -14,18 +14,11 @@ const globals = globalThis;
 // Node's fetch, WebSocket and EventSource share their default dispatcher with the package undici under these keys.
 const DISPATCHER_KEYS = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 
-/** @type {Dns | undefined} */
-let importedDns;
 /** @type {Map<string, Promise<Address[]>>} A lookup occupies one of Node's few threads, so clients share it. */
 const lookups = new Map();
 
 /** @returns {Dns | undefined} */
-const nodeDns = () => importedDns ?? globals.process?.getBuiltinModule?.('dns');
-
-/** @param {Dns} dns */
-export function useDns(dns) {
-  importedDns = dns;
-}
+const nodeDns = () => globals.process?.getBuiltinModule?.('dns');
 
 /** @param {string} name */
 const isAddress = (name) => /^\[|^[\d.]+$/.test(name);

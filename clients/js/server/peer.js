@@ -52,9 +52,8 @@ export class Peer {
     const request = this.#module.request({ ...options, host: this.address, port, path: pathname + path, headers });
     let sent = false;
     let responding = false;
-    /** @type {(outcome: Response | NoResponse) => void} */
-    let finish;
-    const done = new Promise((resolve) => (finish = resolve));
+    /** @type {PromiseWithResolvers<Response | NoResponse>} */
+    const { promise: done, resolve: finish } = Promise.withResolvers();
     const abort = (/** @type {string} */ reason) => {
       const socket = /** @type {import('node:tls').TLSSocket | null} */ (request.socket);
       finish({ reason, sent, untrusted: !sent && Boolean(socket?.authorizationError) });

@@ -43,7 +43,7 @@ function readKey(given) {
 
 // package.json allows any version, so that npm does not reject an application that has an old one for other purposes.
 async function loadJose() {
-  const advice = 'signToken needs the package jose, version 4 or later: npm install jose (on Node 18 or in Jest: jose@5)';
+  const advice = 'signToken needs the package jose, version 4 or later: npm install jose (in Jest: jose@5)';
   let jose;
   try {
     jose = await import('jose');

@@ -8,7 +8,7 @@ import { Centrifuge } from 'centrifuge';
 import { EventSource } from 'eventsource';
 import WebSocket from 'ws';
 import { Route } from '../../../clients/js/addresses.js';
-import { createClient, events } from '../../../clients/js/node.js';
+import { createClient, events } from '../../../clients/js/index.js';
 import { call } from '../lib/http.mjs';
 import { obstacle } from '../lib/obstacle.mjs';
 import { freePort, scratchDir, startCluster, story } from '../lib/peers.mjs';

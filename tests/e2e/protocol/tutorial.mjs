@@ -1,14 +1,14 @@
 // docs/start/tutorial.md, followed block by block in a real browser. It uses the page's own ports, so it needs a network namespace.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import http from 'node:http';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parse } from 'yaml';
 import { Browser } from '../lib/browser.mjs';
 import { binDir, dunlin, dunlind } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
+import { serveRegistry } from '../lib/npm_registry.mjs';
 import { openPage } from '../lib/page.mjs';
 import { run, scratchDir, story } from '../lib/peers.mjs';
 import { jwt } from '../lib/raw.mjs';
@@ -19,21 +19,6 @@ const tutorial = readFileSync(at('docs/start/tutorial.md'), 'utf8');
 const blocks = [...tutorial.matchAll(/(?:as\s+`([\w.]+)`:\n\n)?^```(\w+)\n(.*?)^```$/gms)].map(([, file, language, text]) => ({ file, language, text }));
 const checkout = join(scratchDir(), 'dunlin');
 const project = join(scratchDir(), 'chat');
-
-/** An npm registry on the loopback, with the packages that the tests have installed. */
-async function serveRegistry() {
-  const server = http.createServer((req, res) => {
-    const [, name, isTarball] = /^\/(.*?)(\.tgz)?$/.exec(decodeURIComponent(req.url));
-    const folder = at(`tests/e2e/node_modules/${name}`);
-    if (!existsSync(join(folder, 'package.json'))) return res.writeHead(404).end();
-    if (isTarball) return res.end(execFileSync('tar', ['-c', '-C', folder, '--transform=s,^\\.,package,', '.'], { maxBuffer: 1 << 26 }));
-    const manifest = { ...JSON.parse(readFileSync(join(folder, 'package.json'))), dist: { tarball: `http://${req.headers.host}/${name}.tgz` } };
-    return res.end(JSON.stringify({ name, 'dist-tags': { latest: manifest.version }, versions: { [manifest.version]: manifest } }));
-  });
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  server.unref();
-  return `http://127.0.0.1:${server.address().port}/`;
-}
 
 const env = {
   PATH: `${binDir}:${process.env.PATH}`,

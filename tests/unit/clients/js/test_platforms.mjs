@@ -1,56 +1,19 @@
-// What differs outside browsers and ES modules: CommonJS, a server that only renders, and React Native's globals.
+// What differs outside browsers: a server that only renders, and React Native's globals.
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { pingOf } from '../../../../clients/js/gaps.js';
 import { createClient, events, messageOf } from '../../../../clients/js/index.js';
 import { Wire, pass } from './fake.mjs';
 
 const require = createRequire(new URL('../../../e2e/', import.meta.url));
-const folder = fileURLToPath(new URL('../../../../clients/js/', import.meta.url));
 const { Centrifuge } = require('centrifuge');
-const load = (file) => require(join(folder, 'commonjs.cjs'))({ filename: join(folder, 'index.cjs'), require }, file);
 
 function setGlobal(t, name, value) {
   const before = Object.getOwnPropertyDescriptor(globalThis, name) ?? { value: undefined };
   Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
   t.after(() => Object.defineProperty(globalThis, name, before));
 }
-
-test('CommonJS gets the same exports from every module', async () => {
-  const types = (exported) => Object.entries(exported).map(([name, value]) => `${name}: ${typeof value}`).sort();
-  for (const dir of ['.', 'react', 'server'])
-    for (const name of readdirSync(join(folder, dir)).filter((name) => name.endsWith('.js'))) {
-      const file = join(folder, dir, name);
-      const loaded = types(load(file));
-      // An import finds no React in the checkout, so test_install.mjs has that entry point.
-      if (`${dir}/${name}` !== 'react/index.js') assert.deepEqual(loaded, types(await import(file)), file);
-    }
-  assert.notEqual(load('node.js').createClient, load('index.js').createClient);
-  assert.equal(load('server/index.js').ApiError, load('server/error.js').ApiError);
-  assert.match(await load('server/index.js').signToken('a secret', { sub: 'ann' }), /^ey.*\..*\./);
-});
-
-test('CommonJS keeps names and line numbers, and refuses what it cannot load', (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'dunlin-commonjs-'));
-  t.after(() => rmSync(dir, { recursive: true }));
-  const files = {
-    'a.js': 'const one = 1;\nexport {\n  one as first,\n};\nexport function fail() { throw new Error(); }',
-    'b.js': "import {\n  first as n,\n} from './a.js';\nexport { fail as stop } from './a.js';\nexport const two = n + 1;",
-    'cycle.js': "import { x } from './cycle.js';",
-    'default.js': 'export default 1;',
-  };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
-  const { two, stop } = load(join(dir, 'b.js'));
-  assert.equal(two, 2);
-  assert.throws(stop, ({ stack }) => stack.includes('a.js:5:'));
-  assert.throws(() => load(join(dir, 'cycle.js')), /cycle of imports/);
-  assert.throws(() => load(join(dir, 'default.js')), SyntaxError);
-});
 
 test('only a connect needs a WebSocket class', async (t) => {
   setGlobal(t, 'WebSocket', undefined);
