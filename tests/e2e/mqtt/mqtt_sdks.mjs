@@ -8,7 +8,6 @@
 // Eclipse Tahu's Sparkplug client is here too, because its hosts rely on one order across their filters.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import mqtt from 'mqtt';
 import sparkplug from 'sparkplug-client';
@@ -143,6 +142,5 @@ const program = (command, ...words) => (topic, peers) => {
 if (full) {
   const java = program('java', '-Xmx64m', '-cp', `${built}/mqtt-java:${built}/mqtt-java/libs/*`, 'MqttDevice');
   story("HiveMQ's client for Java, with MQTT 5", () => outlivesItsPeer('java', java));
-  if (existsSync(`${built}/mqtt-go`)) story('Paho for Go, with MQTT 3.1.1', () => outlivesItsPeer('go', program(`${built}/mqtt-go`)));
-  else console.log('skipped: the SDK for Go; see sdk/build');
+  story('Paho for Go, with MQTT 3.1.1', () => outlivesItsPeer('go', program(`${built}/mqtt-go`)));
 }

@@ -1,6 +1,6 @@
 // The programs in examples/, as they stand: all clients print a message, and resume after their peer's death.
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { createApi } from '../../../clients/js/server/index.js';
 import { Browser, servePages } from '../lib/browser.mjs';
@@ -24,12 +24,11 @@ namespaces:
 
 function startClients() {
   const input = readFileSync(at('examples/subscribe.mjs')); // so that it finds the packages of this folder
-  const go = at('build/sdk/go-example'); // see sdk/build
   return [
     run(process.execPath, ['--input-type=module'], { env, input, cwd: at('tests/e2e') }),
     run(at('build/sdk/python/bin/python'), [at('examples/subscribe.py')], { env }),
     run('java', ['-cp', `${at('build/sdk/java/libs')}/*`, at('examples/Subscribe.java')], { env }),
-    ...(existsSync(go) ? [run(go, [], { env })] : []),
+    run(at('build/sdk/go-example'), [], { env }), // see sdk/build
   ];
 }
 
