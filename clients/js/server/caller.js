@@ -52,7 +52,7 @@ export class Caller {
 
   /** @param {Step} step @param {import('./peer.js').Peer} peer @param {number} probeMs */
   async #attempt(step, peer, probeMs) {
-    const body = Buffer.from(step.request(peer));
+    const body = Buffer.from(step.request());
     const post = () => peer.post(step.path, this.#headers, body, step.left());
     if (step.repeatable) {
       const uploadMs = body.length / SLOW_BYTES_PER_MS;

@@ -24,7 +24,6 @@ const describe = ({ message }) =>
 export class Peer {
   rank = Math.random(); // Each process prefers another peer, which spreads the load.
   failedAt = 0; // This is 0 while the peer works.
-  halts = false; // Its last batch had the option `halt`, and it knew that.
   #receivedAt = 0;
   /** @type {Promise<NoResponse | undefined> | undefined} */
   #probe;

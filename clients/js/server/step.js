@@ -19,7 +19,7 @@ const ADVICE = {
 
 /** @typedef {import('./group.js').Item} Item */
 /** @typedef {import('./group.js').Failure} Failure */
-/** @typedef {{ label: string, halts: boolean }} Target */
+/** @typedef {{ label: string }} Target */
 
 /** @param {unknown} value @returns {boolean} */
 const isObject = (value) => typeof value === 'object' && value !== null;
@@ -64,8 +64,6 @@ export class Step {
   /** What the attempts have shown about shared batches. @type {'work' | 'fail' | 'are blocked' | 'are too large' | undefined} */
   batches;
   mayPublish = true; // It is false if a key or a proxy has allowed only broadcasts.
-  /** @type {Item[]} */
-  #sent = [];
   /** @type {Set<Item>} */
   #returned = new Set();
   #method;
@@ -85,10 +83,9 @@ export class Step {
     return this.items.reduce((first, item) => Math.min(first, deadlineOf(item)), Infinity) - performance.now();
   }
 
-  /** Sets `path`, and gives the body. @param {Target} peer */
-  request(peer) {
-    // A peer that does not halt would let a publish overtake one that it refuses.
-    const items = (this.#sent = this.#shared && !peer.halts ? firstOfEachChannel(this.items) : this.items);
+  /** Sets `path`, and gives the body. */
+  request() {
+    const { items } = this;
     this.attempts++;
     this.path = this.#method !== 'broadcast' && this.items.length > 1 ? 'batch' : this.#method;
     if (this.path === 'broadcast') return `{"channels":${JSON.stringify(items.map(({ channel }) => channel))},${items[0].command.json.slice(1)}`;
@@ -123,7 +120,7 @@ export class Step {
       return this.split();
     }
     if (this.#isSharedBatch && failure.unknown) this.batches ??= 'fail';
-    for (const item of failure.unknown ? this.#sent : this.items) this.#failItem(where, failure, item);
+    for (const item of this.items) this.#failItem(where, failure, item);
   }
 
   /** Gives up the batch, so that its publishes go in smaller ones, or each alone. */
@@ -146,13 +143,13 @@ export class Step {
     const body = status === 200 ? parseJson(text) : undefined;
     const isError = Number.isInteger(body?.error?.code);
     const replies = this.path === 'batch' ? body?.replies : this.path === 'broadcast' ? body?.result?.responses : body && [body];
-    if (isError || !Array.isArray(replies) || replies.length !== this.#sent.length) {
+    if (isError || !Array.isArray(replies) || replies.length !== this.items.length) {
       this.fail(peer.label, isError ? this.#apiFailure(body.error) : httpFailure(status, text));
       return isError;
     }
     /** @type {Set<Item>} */
     const failed = new Set();
-    this.#sent.forEach((item, index) => {
+    this.items.forEach((item, index) => {
       const { error, [this.path === 'batch' ? method : 'result']: result } = replies[index] ?? {};
       if (error?.code === HALTED && this.#isSharedBatch) return;
       if (Number.isInteger(error?.code)) this.#failItem(peer.label, this.#apiFailure(error), item);
@@ -164,20 +161,19 @@ export class Step {
     });
     if (this.#isSharedBatch) {
       this.batches = 'work';
-      peer.halts = body.halt === true;
-      this.#keepOnly(failed, peer.halts);
+      this.#keepOnly(failed);
     }
     return true;
   }
 
   /** Only a channel's first open publish is retried here, if it has failed. The others return to the queue.
-   *  @param {Set<Item>} failed @param {boolean} halts */
-  #keepOnly(failed, halts) {
+   *  @param {Set<Item>} failed */
+  #keepOnly(failed) {
     const published = new Set();
-    for (const item of [...this.items].reverse()) {
+    for (const item of this.items.toReversed()) {
       if (item.result) published.add(item.channel);
       // Kafka can take a publish after an earlier one has failed, whose retry would break the order.
-      else if (published.has(item.channel) && failed.has(item) && !(halts && item.unknown)) item.open = false;
+      else if (published.has(item.channel) && failed.has(item) && !item.unknown) item.open = false;
     }
     const open = this.items.filter((item) => item.open);
     const kept = new Set(firstOfEachChannel(open).filter((item) => failed.has(item)));

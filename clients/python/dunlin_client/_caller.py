@@ -135,7 +135,7 @@ class Caller:
         self._start(steps, due)
 
     def _attempt(self, step: Step, peer: Peer, probe_s: float) -> Exchange:
-        body = step.request(peer)
+        body = step.request()
         patience = None
         if step.repeatable:
             upload_s = len(body) / SLOW_BYTES_PER_S

@@ -126,7 +126,6 @@ class Peer:
         self.rank = random.SystemRandom().random()  # Each process prefers another peer, which spreads the load.
         self.failed_at = 0.0  # This is 0 while the peer works.
         self.received_at = 0.0
-        self.halts = False  # Its last batch had the option `halt`, and it knew that.
         self._url = url
         self._address = address
         self._tls = tls if url.scheme == "https" else None

@@ -79,7 +79,6 @@ class Step:
         """The `items` belong to one group, or are all shared."""
         self.items = items
         self._shared = items[0].shared
-        self._sent: list[Item] = []
         self._returned: set[Item] = set()
         self.method = self.path = "publish" if self._shared else items[0].group.method
         self.repeatable = self.method in REPEATABLE
@@ -93,10 +92,9 @@ class Step:
         """Gives the time until the first deadline."""
         return min(item.deadline for item in self.items) - monotonic()
 
-    def request(self, peer: Peer) -> bytes:
+    def request(self) -> bytes:
         """Sets `path`, and gives the body."""
-        # A peer that does not halt would let a publish overtake one that it refuses.
-        items = self._sent = first_of_each_channel(self.items) if self._shared and not peer.halts else self.items
+        items = self.items
         self.attempts += 1
         self.path = "batch" if self.method != "broadcast" and len(self.items) > 1 else self.method
         if self.path == "broadcast":
@@ -137,7 +135,7 @@ class Step:
             return
         if self._is_shared_batch and failure.unknown:
             self.batches = self.batches or "fail"
-        self._fail_items(where, failure, self._sent if failure.unknown else self.items)
+        self._fail_items(where, failure, self.items)
 
     def split(self) -> None:
         """Gives up the batch, so that its publishes go in smaller ones, or each alone."""
@@ -150,13 +148,13 @@ class Step:
         body = parse_json(text) if status == 200 else None
         lists = {"batch": member(body, "replies"), "broadcast": member(body, "result", "responses")}
         replies = lists.get(self.path, [body])
-        if body is None or not isinstance(replies, list) or len(replies) != len(self._sent):
+        if body is None or not isinstance(replies, list) or len(replies) != len(self.items):
             error = api_failure(self.method, body)
             self.fail(peer.label, error or http_failure(status, text))
             return error is not None
         failed: set[Item] = set()
         name = self.method if self.path == "batch" else "result"
-        for item, reply in zip(self._sent, replies, strict=True):
+        for item, reply in zip(self.items, replies, strict=True):
             result = member(reply, name)
             if isinstance(result, dict) and not (self.method in CONTROLS and result.get("partial")):
                 item.result, item.open, item.failure = result, False, None
@@ -167,17 +165,16 @@ class Step:
                 failed.add(item)
         if self._is_shared_batch:
             self.batches = "work"
-            peer.halts = member(body, "halt") is True
-            self._keep_only(failed, peer.halts)
+            self._keep_only(failed)
         return isinstance(body, dict)
 
-    def _keep_only(self, failed: set[Item], halts: bool) -> None:
+    def _keep_only(self, failed: set[Item]) -> None:
         """Only a channel's first open publish is retried here, if it has failed. The others return to the queue."""
         published: set[str | None] = set()
         for item in reversed(self.items):
             if item.failure is None:
                 published.add(item.channel)
-            elif item.channel in published and item in failed and not (halts and item.unknown):
+            elif item.channel in published and item in failed and not item.unknown:
                 # Kafka can take a publish after an earlier one has failed. A retry would reorder them.
                 item.open = False
         still_open = [item for item in self.items if item.open]

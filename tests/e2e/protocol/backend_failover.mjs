@@ -16,6 +16,11 @@ const withStatus = (statusCode, reply) => ({ res }) => Object.assign(res, { stat
 const loseReply = ({ forward, res }) => forward().then(() => void res.destroy());
 
 async function refuseFirstItem({ body, forward }) {
+  if (body.halt) {
+    const isHalted = ({ publish: { channel } }) => channel === body.commands[0].publish.channel;
+    const { replies } = await forward({ ...body, commands: body.commands.filter((command) => !isHalted(command)) });
+    return { halt: true, replies: body.commands.map((command, index) => (isHalted(command) ? refusal(index ? 1001 : 111) : replies.shift())) };
+  }
   const list = body.commands ? 'commands' : 'channels';
   const reply = await forward({ ...body, [list]: body[list].slice(1) });
   (reply.replies ?? reply.result.responses).unshift(refusal(111));

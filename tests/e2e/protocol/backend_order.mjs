@@ -99,12 +99,6 @@ const CASES = {
     await Promise.all(calls);
     assert.deepEqual([await stored(a), (await post('values', { channel: `last:${b}` })).result.values ?? []], [[2], []]);
   },
-  async longBurstNeverOverlapsAtOlderPeer(api, proxy, a) {
-    always(proxy, async ({ body: { commands }, forward }) => (commands ? { replies: (await forward({ commands })).replies } : forward()));
-    await burst(api, a, 100);
-    assert.deepEqual(await stored(a), range(100));
-    assert.ok(proxy.requests.every(({ body }) => channelsOf(body).length === 1));
-  },
   async eachCallHasItsOwnError(api, proxy, a) {
     const calls = range(30).map((n) => api.start('publish', [a, n % 3 === 1 ? 'x'.repeat(70_000) : n]).then(() => 0, ({ code }) => code));
     assert.deepEqual(await Promise.all(calls), range(30).map((n) => (n % 3 === 1 ? 107 : 0)));
@@ -115,17 +109,6 @@ const CASES = {
     always(proxy, ({ forward, res }) => forward().then((reply) => (++count % 3 === 0 ? void res.destroy() : reply)));
     await Promise.all([burst(api, a, 100), burst(api, b, 100)]);
     assert.deepEqual([await stored(a), await stored(b)], [range(100), range(100)]);
-  },
-  async olderPeerGoesOnAfterRefusal(api, proxy, a, b) {
-    let count = 0;
-    always(proxy, async ({ body: { commands }, forward }) => {
-      if (!commands) return forward();
-      const refuses = ++count % 5 === 1;
-      const { replies } = await forward({ commands: commands.slice(refuses ? 1 : 0) });
-      return { replies: refuses ? [refusal(111), ...replies] : replies };
-    });
-    await Promise.all([burst(api, a, 20), burst(api, b, 20)]);
-    assert.deepEqual([await stored(a), await stored(b)], [range(20), range(20)]);
   },
   ...Object.fromEntries([403, 404, 502].map((statusCode) => [`proxyPassesOnlyPublish${statusCode}`, async (api, proxy, a, b) => {
     always(proxy, ({ body, forward, res }) => (body.commands ? Object.assign(res, { statusCode }) && 'a page' : forward()));
@@ -257,25 +240,23 @@ function randomOf(seed) {
   return (count) => Math.floor(((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32) * count);
 }
 
-/** A link that delays, loses, refuses and holds requests. Its `kind` may also lack batches, or their option halt. */
+/** A link that delays, loses, refuses and holds requests. Its `kind` may also lack batches. */
 function badLink(kind, random, strays) {
   return async ({ body, forward, res }) => {
     if (kind === 'no-batches' && body.halt) return Object.assign(res, { statusCode: 404 }) && 'a page';
-    const pass = () => forward(kind === 'no-halt' ? { ...body, halt: undefined } : body);
+    const pass = () => forward();
     const fault = random(12);
     await sleep(random(15));
     if (random(4) === 0) await strays.shift()?.();
     if (fault === 0) return pass().then(() => void res.destroy());
     if (fault === 1) return strays.push(pass) && void res.destroy();
     if (fault === 2) return strays.push(pass) && sleep(700).then(() => void res.destroy()); // This outlasts a call.
-    if (fault !== 3) return pass();
-    if (kind !== 'no-halt' || !body.commands) return refusal(111);
-    return { replies: [refusal(111), ...(await forward({ commands: body.commands.slice(1) })).replies] };
+    return fault === 3 ? refusal(111) : pass();
   };
 }
 
 story('the order holds for random calls over bad links', () =>
-  eachLibrary(({ name, create }) => Promise.all(['plain', 'no-batches', 'no-halt'].map(async (kind, index) => {
+  eachLibrary(({ name, create }) => Promise.all(['plain', 'no-batches'].map(async (kind, index) => {
     const seed = Number(process.env.DUN_SEED ?? 1);
     const [random, strays, proxy] = [randomOf(3 * seed + index), [], await faultyProxy(peers)];
     always(proxy, badLink(kind, randomOf(seed), strays));
