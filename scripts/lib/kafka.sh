@@ -6,6 +6,8 @@
 # is signalled only if its command line names the node's own file, since process ids are used again.
 # shellcheck shell=bash
 
+. scripts/lib/toolchain.sh
+
 KAFKA_VERSIONS='4.4.0 3.9.2' # the first is the default; SCRAM with Debian's librdkafka needs the second
 KAFKA_COPY=org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
 KAFKA_JVM=(-Xms64m -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable -Xlog:all=error:stderr)
@@ -34,7 +36,7 @@ kafka_get() (
     [[ " $KAFKA_VERSIONS " == *" $1 "* ]] ||
         kafka_die 64 "version \"$1\" is unknown here; take one of: $KAFKA_VERSIONS."
     [[ ! -f $home/tool/KafkaTool.class || tests/kafka/KafkaTool.java -nt $home/tool/KafkaTool.class ]] || exit 0
-    kafka_needs
+    toolchain_need java maven
     mkdir -p "$home"
     exec 9>"$home/lock"
     flock 9 # two tests may want it at once
@@ -55,15 +57,9 @@ kafka_get() (
         kafka_die 69 "tests/kafka/KafkaTool.java does not compile; javac says why above."
 )
 
-# tests/harness/pom.xml checks their versions.
-kafka_needs() {
-    command -v mvn >/dev/null || kafka_die 69 "Maven is missing; install Maven 3.10 or later."
-    command -v javac >/dev/null || kafka_die 69 "a Java compiler is missing; install a JDK 25 or later."
-}
-
 # kafka_java VERSION: sets java, to which a class and its arguments are added.
 kafka_java() {
-    command -v java >/dev/null || kafka_die 69 "Java is missing; install a JDK 25 or later."
+    command -v java >/dev/null || toolchain_need java
     java=(java "${KAFKA_JVM[@]}" -XX:SharedArchiveFile="$PWD/build/kafka/$1/classes.jsa"
         -cp "$PWD/build/kafka/$1/libs/*")
 }
