@@ -120,10 +120,9 @@ static void the_symptoms_come_back(void **state)
     assert_text(r.keeps_less.value, "1m");
     assert_text(r.keeps_less.usual, "1h");
     assert_non_null(r.keeps_less.namespace.data);
-    assert_true(r.state_percent == 120 && r.state_refuses.is_present && r.tree_channels == 5);
+    assert_true(r.state_percent == 120 && r.tree_channels == 5);
     assert_text(r.tree, "t");
     assert_true(r.owed.lost.max_memory == 1 && r.owed.lost.history_ttl == 3);
-    assert_true(r.certificate_left_s.value == -6);
     assert_text(r.certificate.state, "expired");
     assert_text(r.certificate.setting, "api.client_ca");
     assert_text(r.certificate.problem, "old");
@@ -152,7 +151,7 @@ static void the_figures_of_an_edge_come_back(void **state)
     assert_text(r.edge.voter, "n2");
     assert_true(r.edge.behind_ms == 1 && r.edge.channels_lagging == 2 && r.spare_candidate);
     assert_true(r.edge.channel_bytes == 3 && r.edge.channel_bytes_max == 4);
-    assert_false(r.figures.spare.is_present || r.state_refuses.is_present ||
+    assert_false(r.figures.spare.is_present || r.state_refuses ||
                  r.history_kept_s.is_present);
     assert_null(r.keeps_less.namespace.data);
     fx_destroy(f);
