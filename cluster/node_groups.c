@@ -287,8 +287,9 @@ static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
         if (more) break;
         drops[count++] = local_encode(&n->local, &op);
     }
-    if (count < room && (drops[count] = clean_sessions(n, group, pass.now_ms)) != NULL) {
-        count++;
+    struct dun_blob *cleanup = count < room ? clean_sessions(n, group, pass.now_ms) : NULL;
+    if (cleanup != NULL) {
+        drops[count++] = cleanup;
         more = true;
     }
     for (uint32_t i = 0; i < count; i++) {

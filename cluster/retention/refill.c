@@ -144,7 +144,8 @@ static void finish(struct retention *r)
     last->rest_until_ms = now_ms(r) + last->rest_ms;
     /* The next reports show whether another voter has still more. */
     for (uint32_t i = 0; i < r->shared->replicas.count; i++) {
-        if ((last = retention_report(r, i, f->group)) == NULL) continue;
+        last = retention_report(r, i, f->group);
+        if (last == NULL) continue;
         last->refill_due = false;
         memset(last->lacks, 0, sizeof last->lacks);
     }

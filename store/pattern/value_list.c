@@ -239,7 +239,7 @@ struct log_page value_list_read_feed(const struct log_source *feed, const struct
         if (!log_is_hole(page.msgs[i]))
             page.msgs[i] = with_partition(feed, &in_store, page.msgs[i]);
     feed->host->unlock(feed->host->ctx, in_store.group);
-    return page;
+    return page; /* NOLINT(clang-analyzer-core.StackAddressEscape): a page has no pointer to its list. */
 }
 
 void value_list_release(struct log_page *page)

@@ -136,7 +136,7 @@ static void seal_each(uint32_t i, uint32_t names, uint32_t j, struct view next, 
     }
     if (memcmp(next.seat, v->seat, NAMES) == 0) return;
     next.chosen = names == seats(v, VACANT) ? v->chosen : config_rank(&next);
-    for (next.primary = 0; next.primary < NAMES; next.primary++) {
+    for (next.primary = 0; next.primary < (uint8_t)NAMES; next.primary++) {
         if (next.seat[i] != NO_SEAT ? next.primary != i : next.seat[next.primary] < FIRST_ID)
             continue;
         struct world w = here;

@@ -170,7 +170,7 @@ static int back_up_to_file(struct backup_job *job, const char *file)
     if (out >= 0) handle_stop_signals(abandon_backup);
     mask_stop_signals(SIG_UNBLOCK);
     status = out < 0 ? fail_on(file) : take_backup(job, out);
-    if (status == EXIT_FINE && fsync(out) != 0) status = fail_on(file);
+    if (out >= 0 && status == EXIT_FINE && fsync(out) != 0) status = fail_on(file);
     if (status == EXIT_FINE)
         status =
             earlier_backup_spare(file, &(struct new_backup){job->dir, job->summary,

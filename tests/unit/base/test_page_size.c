@@ -13,8 +13,10 @@
 
 static size_t page, returned;
 
+/* NOLINTBEGIN(misc-use-internal-linkage): the linker finds them by these names. */
 long test_sysconf(int name) __asm__("__wrap_sysconf");
 int test_madvise(void *at, size_t len, int advice) __asm__("__wrap_madvise");
+/* NOLINTEND(misc-use-internal-linkage) */
 
 long test_sysconf(int name)
 {

@@ -32,6 +32,7 @@ static struct cpu_times read_times(int id)
     (void)snprintf(path, sizeof path, "/proc/self/task/%d/schedstat", id);
     FILE *f = fopen(path, "re");
     if (f == NULL) return t;
+    /* NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the kernel's numbers fit. */
     if (fscanf(f, "%" SCNu64 " %" SCNu64, &t.ran_ns, &t.waited_ns) != 2) t.ran_ns = 0;
     (void)fclose(f);
     return t;
