@@ -33,7 +33,7 @@ async function startFromDirectory(name, peers, expected) {
   assert.deepEqual(await checkStore(peers[0].dir), expected.check);
   await startAll(peers);
   await peers[0].logged(/disk_read .*state=complete/);
-  await succeeds(peers, 'voters', 'set', 'n1', 'n2', 'n3');
+  await succeeds(peers, 'voters', 'set', 'n1,n2,n3');
   await settled(peers, ['n1', 'n2', 'n3']);
 }
 
@@ -67,12 +67,15 @@ for (const name of fs.globSync('*.tar.gz', { cwd: samples }).map((file) => file.
     const { expected, peers } = await plan(name);
     const file = `${peers[0].dir}.backup`;
     fs.writeFileSync(file, gunzipSync(fs.readFileSync(join(samples, `${name}.backup.gz`))));
-    for (const { dir } of peers) {
-      const { status, stderr } = await run(dunlin, ['store', 'restore', dir, file]).exited;
+    // Under the name of the sample's only voter, the backup would bring that list of voters back too.
+    const voters = ['new1', 'new2', 'new3'];
+    for (const [i, peer] of peers.entries()) {
+      Object.assign(peer, { name: voters[i], voters });
+      const { status, stderr } = await run(dunlin, ['store', 'restore', peer.dir, file]).exited;
       assert.equal(status, 0, stderr);
     }
     await startAll(peers);
-    await settled(peers, ['n1', 'n2', 'n3']);
+    await settled(peers, voters);
     await expectHistories(peers, expected, { sameEpoch: false });
     await restartAll(peers);
     await expectHistories(peers, expected, { sameEpoch: false });

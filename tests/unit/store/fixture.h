@@ -14,6 +14,7 @@
 #include "base/prng.h"
 #include "store/record.h"
 #include "store/retention/idle.h"
+#include "store/retention/refill.h"
 #include "store/store.h"
 #include "store/stream.h"
 
@@ -220,10 +221,10 @@ static inline bool fx_no_op(void *ctx, uint64_t *time_ms, struct dun_slice *op)
 }
 
 /* The stream of a group at rest, as a single chunk. */
-static inline struct dun_buf fx_snapshot(struct store *s, uint32_t group)
+static inline struct dun_buf fx_snapshot_at(struct store *s, uint32_t group, uint64_t op)
 {
     struct dun_buf b = {0};
-    struct store_stream_out *out = store_stream_out_create(s, group, 0);
+    struct store_stream_out *out = store_stream_out_create(s, group, op);
     while (!store_stream_out_ended(out)) {
         struct dun_blob *chunk =
             store_stream_out_next(out, &(struct store_stream_log){fx_no_op, NULL});
@@ -235,11 +236,16 @@ static inline struct dun_buf fx_snapshot(struct store *s, uint32_t group)
     return b;
 }
 
+static inline struct dun_buf fx_snapshot(struct store *s, uint32_t group)
+{
+    return fx_snapshot_at(s, group, 0);
+}
+
 /* Such a chunk as disk format 3 has it: without backlogs, and without the records of ghosts. */
 static inline struct dun_buf fx_old_snapshot(struct store *s, uint32_t group)
 {
     enum { GHOST = 9 }; /* the kind of a SESSION record; see store/sessions/table_stream.c */
-    struct dun_buf all = fx_snapshot(s, group), old = {0};
+    struct dun_buf all = fx_snapshot_at(s, group, store_holding(s, group, 0).op), old = {0};
     struct mp_reader r = mp_reader(dun_slice(all.data, all.len - STORE_CHECKSUM_ENCODED_SIZE));
     while (!mp_at_end(&r)) {
         const uint8_t *start = r.p;

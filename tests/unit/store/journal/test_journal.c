@@ -284,7 +284,7 @@ static void a_power_cut_at_any_step_is_no_damage(void **state)
 {
     (void)state;
     cut_power_at_any_step((struct dun_id){0, 0}, 1500);
-    cut_power_at_any_step((struct dun_id){1, 2}, 500); /* Format 2 writes whole blocks. */
+    cut_power_at_any_step((struct dun_id){1, 2}, 500);
 }
 
 /* Damages a copy, which must be reported with that file, and be whole again after one start. */
@@ -325,8 +325,11 @@ static void every_flipped_bit_cut_and_missing_file_is_damage(void **state)
     for (uint32_t i = 0; i < p.disk.now.count; i++) {
         const struct dun_buf *b = &p.disk.now.at[i].inode->data;
         bool head = strcmp(p.disk.now.at[i].name, "head") == 0;
+        size_t len = b->len;
+        while (!head && b->data[len - 1] == 0) /* Zeros fill a segment's last block. */
+            len--;
         expect_damage(&p, i, MEMORY_DELETE, 0);
-        for (uint64_t at = 0; at < b->len; at += 7) {
+        for (uint64_t at = 0; at < len; at += 7) {
             if (head && at % JOURNAL_SLOT_SIZE > JOURNAL_HEADER_SIZE + 20) continue; /* unused */
             expect_damage(&p, i, MEMORY_FLIP, 8 * at + at % 8);
             expect_damage(&p, i, MEMORY_CUT, at);

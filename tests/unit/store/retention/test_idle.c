@@ -1,7 +1,15 @@
 /* Claims of store/store.h about forgetting idle channels. */
 #include "tests/unit/store/fixture.h"
 
+#include "store/group.h"
 #include "store/internal_channels.h"
+
+/* Until the peers have had time to ask for holds, a group drops only as many channels as it can park. */
+static struct store *after_asking_for_holds(struct store *s)
+{
+    s->groups[0].holds.since_ms = 1;
+    return s;
+}
 
 static void only_channels_idle_beyond_their_namespace_are_named(void **state)
 {
@@ -74,7 +82,7 @@ static void channels_that_stay_do_not_delay_those_that_go(void **state)
 {
     (void)state;
     enum { KEPT = 3000, IDLE = 2000 };
-    struct store *s = fx_store();
+    struct store *s = after_asking_for_holds(fx_store());
     struct store_op op;
     char name[24];
     for (int i = 0; i < KEPT; i++) {
@@ -102,7 +110,7 @@ static void empty_channels_make_room_when_memory_is_short(void **state)
     enum { FLOOD = 16000, HISTORY = 400 };
     struct store_config c = fx_config();
     c.max_memory = 9 << 19;
-    struct store *s = fx_create(&c);
+    struct store *s = after_asking_for_holds(fx_create(&c));
     struct store_op op;
     char name[24], data[1001];
     memset(data, '7', 1000);
@@ -136,7 +144,7 @@ static void empty_channels_make_room_when_memory_is_short(void **state)
 static void a_pass_names_each_channel_once(void **state)
 {
     enum { IDLE = 3 * STORE_DROP_MAX };
-    struct store *s = fx_store();
+    struct store *s = after_asking_for_holds(fx_store());
     struct store_idle pass;
     struct store_op op;
     char name[24];

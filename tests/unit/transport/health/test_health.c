@@ -216,8 +216,6 @@ static void what_a_peer_reports_of_itself(void **state)
         {"history_short", .n3 = ",'history_kept_s':0"},
         {"history_short", .n3 = ",'history_kept_s':0,'history_short':{'namespace':'','more':2}"},
         {"keeps_less", .n3 = ",'keeps_less':{'setting':'history_ttl','namespace':'chat'}"},
-        {"certificate_expiring", .n3 = ",'certificate_left_s':604799"},
-        {"certificate_expired", .n3 = ",'certificate_left_s':-5"},
         {"", .n3 = ",'certificate_left_s':80000,'certificate':{'state':'valid'}"},
         {"certificate_expiring", .n3 = ",'certificate':{'state':'expiring'}"},
         {"certificate_expired", .n3 = ",'certificate':{'state':'not_yet_valid'}"},
@@ -235,7 +233,7 @@ static void what_a_peer_reports_of_itself(void **state)
 
 #define ROUTES(entries) ",'mqtt':{},'routes':{'hash':'a','at':[" entries "]}"
 
-static void routes_that_differ_or_need_the_upgrade(void **state)
+static void routes_that_differ(void **state)
 {
     (void)state;
     static const struct example t[] = {
@@ -380,7 +378,7 @@ int main(void)
         cmocka_unit_test(a_missing_voter_has_the_word_of_each_peer_that_misses_it),
         cmocka_unit_test(settings_that_do_not_fit_together),
         cmocka_unit_test(what_a_peer_reports_of_itself),
-        cmocka_unit_test(routes_that_differ_or_need_the_upgrade),
+        cmocka_unit_test(routes_that_differ),
         cmocka_unit_test(a_peer_names_its_most_urgent_route),
         cmocka_unit_test(an_edge_that_a_voter_calls_dead_is_counted_once),
         cmocka_unit_test(dead_edges_are_an_outage_if_clients_have_no_other_way),
