@@ -74,6 +74,7 @@ static const struct sim_schedule stories[] = {
     {"restore_at_minority", sim_restore_at_minority},
     {"wrong_clock", sim_wrong_clock},
     {"expired_before_era", sim_expired_before_era},
+    {"idle_clock_ahead", sim_idle_clock_ahead},
     {"later_clock_returns", sim_later_clock_returns},
     {"later_clock_at_start", sim_later_clock_at_start},
     {"open_downtime_comes_late", sim_downtime_comes_late},

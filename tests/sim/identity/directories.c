@@ -292,6 +292,32 @@ bool sim_expired_before_era(bool trace)
     return world_tell(expired_before_era, 6, trace);
 }
 
+/* The groups idle ahead of the wall clocks, for as long as turning back by more than the TTL takes.
+ * Then a primary dies after it has sent its next message, but before it has sent its clock again. */
+static void idle_clock_ahead(struct world *w)
+{
+    start_short_lived(w, "123", 0);
+    set_clocks_back(w);
+    world_run(w, 70 * SHORT_TTL_MS);
+    for (uint32_t c = 0; c < WORLD_CHANNELS; c++) {
+        struct node_event ev = {.type = NODE_EV_SUBMIT,
+                                .submit = {.cookie = NODE_COOKIE_NONE,
+                                           .channel = dun_slice(&"abcdefgh"[c], 1),
+                                           .key = dun_slice_str("new"),
+                                           .data = dun_slice_str("new")}};
+        EXPECT(w, world_event(w, 0, ev));
+    }
+    world_crash(w, "0");
+    EXPECT(w, world_until_ready(w, "12", 10000) && world_publish_all(w, 1, "new"));
+    world_run(w, 2000);
+    EXPECT(w, world_count(w, 1, "new") == WORLD_CHANNELS);
+}
+
+bool sim_idle_clock_ahead(bool trace)
+{
+    return world_tell(idle_clock_ahead, 2, trace);
+}
+
 /* n3 outlives the others, who start again without it. So its clock is ahead of the group's, and it
  * lacks the new messages. It is cut off, and may be stopped. */
 static void outlive_and_miss(struct world *w)

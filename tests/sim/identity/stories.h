@@ -39,6 +39,7 @@ bool sim_rolled_back(bool trace);
 bool sim_view_starts_twice(bool trace);
 bool sim_wrong_clock(bool trace);
 bool sim_expired_before_era(bool trace);
+bool sim_idle_clock_ahead(bool trace);
 bool sim_later_clock_returns(bool trace);
 bool sim_later_clock_at_start(bool trace);
 bool sim_downtime_comes_late(bool trace);
