@@ -292,6 +292,19 @@ bool sim_expired_before_era(bool trace)
     return world_tell(expired_before_era, 6, trace);
 }
 
+/* Publishes to each channel, and lets no time pass. */
+static void submit_all(struct world *w, uint32_t host, const char *text)
+{
+    for (uint32_t c = 0; c < WORLD_CHANNELS; c++) {
+        struct node_event ev = {.type = NODE_EV_SUBMIT,
+                                .submit = {.cookie = NODE_COOKIE_NONE,
+                                           .channel = dun_slice(&"abcdefgh"[c], 1),
+                                           .key = dun_slice_str(text),
+                                           .data = dun_slice_str(text)}};
+        EXPECT(w, world_event(w, host, ev));
+    }
+}
+
 /* The groups idle ahead of the wall clocks, for as long as turning back by more than the TTL takes.
  * Then a primary dies after it has sent its next message, but before it has sent its clock again. */
 static void idle_clock_ahead(struct world *w)
@@ -299,14 +312,7 @@ static void idle_clock_ahead(struct world *w)
     start_short_lived(w, "123", 0);
     set_clocks_back(w);
     world_run(w, 70 * SHORT_TTL_MS);
-    for (uint32_t c = 0; c < WORLD_CHANNELS; c++) {
-        struct node_event ev = {.type = NODE_EV_SUBMIT,
-                                .submit = {.cookie = NODE_COOKIE_NONE,
-                                           .channel = dun_slice(&"abcdefgh"[c], 1),
-                                           .key = dun_slice_str("new"),
-                                           .data = dun_slice_str("new")}};
-        EXPECT(w, world_event(w, 0, ev));
-    }
+    submit_all(w, 0, "new");
     world_crash(w, "0");
     EXPECT(w, world_until_ready(w, "12", 10000) && world_publish_all(w, 1, "new"));
     world_run(w, 2000);
@@ -356,6 +362,27 @@ bool sim_later_clock_returns(bool trace)
     return world_tell(later_clock_returns, 6, trace);
 }
 
+/* The files of idle groups have an old time, from which the others start again. Before that, n1 has
+ * dated entries that nobody else gets. */
+static void later_entry_is_cut(struct world *w)
+{
+    start_short_lived(w, "123", 3);
+    world_run(w, 3 * SHORT_TTL_MS);
+    world_cut(w, "0", "12", true);
+    submit_all(w, 0, "lost");
+    world_crash(w, "12");
+    set_clocks_back(w);
+    world_restart(w, "12");
+    EXPECT(w, world_until_ready(w, "12", 10000) && world_publish_all(w, 1, "new"));
+    world_cut(w, "0", "12", false);
+    expect_new_messages(w);
+}
+
+bool sim_later_entry_is_cut(bool trace)
+{
+    return world_tell(later_entry_is_cut, 8, trace);
+}
+
 /* The others start once more, one or both at first. So no clock of theirs has run on. */
 static void later_clock_at_start(struct world *w)
 {
@@ -391,4 +418,47 @@ static void downtime_comes_late(struct world *w)
 bool sim_downtime_comes_late(bool trace)
 {
     return world_tell(downtime_comes_late, 4, trace);
+}
+
+/* n3 has no files, and its wall clock has long been ahead. That of n1 jumps in a power cut. */
+static void empty_voter_confirms(struct world *w)
+{
+    start_short_lived(w, "123", 2);
+    w->hosts[2].wall_ahead_ms += WORLD_TTL_MS;
+    EXPECT(w, world_publish_all(w, 0, "new"));
+    world_crash(w, "012");
+    w->hosts[0].wall_ahead_ms += WORLD_TTL_MS;
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    world_run(w, 2000);
+    EXPECT_NAMED(w, "empty_voter_confirms", world_count(w, 1, "new") == WORLD_CHANNELS);
+}
+
+bool sim_empty_voter_confirms(bool trace)
+{
+    return world_tell(empty_voter_confirms, 4, trace);
+}
+
+/* n3 is frozen while it outlives the others. Later, it reaches both at once. */
+static void later_clock_trims(struct world *w)
+{
+    start_short_lived(w, "123", 3);
+    world_crash(w, "01");
+    w->hosts[2].frozen = true;
+    world_run(w, 2 * SHORT_TTL_MS);
+    w->hosts[2].frozen = false;
+    world_cut(w, "2", "01", true);
+    submit_all(w, 2, "lost");
+    set_clocks_back(w);
+    world_restart(w, "01");
+    EXPECT(w, world_until_ready(w, "01", 10000) && world_publish_all(w, 0, "new"));
+    world_cut(w, "2", "01", false);
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    world_run(w, 2000);
+    EXPECT_NAMED(w, "later_clock_trims", world_count(w, 2, "new") == WORLD_CHANNELS);
+}
+
+bool sim_later_clock_trims(bool trace)
+{
+    return world_tell(later_clock_trims, 100, trace);
 }

@@ -33,6 +33,27 @@ bool sim_founder_dies(bool trace)
     return world_tell(founder_dies, 40, trace);
 }
 
+/* The founder is cut off before any other candidate has heard of its cluster. */
+static void founder_cut_off(struct world *w)
+{
+    static const char *const others[] = {"123", "023", "013", "012"};
+    world_start_voters(w, "0123", (struct host_file){.voters_wanted = 3, .join = "0123"});
+    uint32_t founder = until_founded(w, 4);
+    world_cut(w, (char[]){(char)('0' + founder), '\0'}, others[founder], true);
+    for (uint32_t i = 0; i < w->packet_count; i++)
+        if (w->packets[i].from == founder) w->packets[i].at_ms = UINT64_MAX;
+    (void)world_until_ready(w, others[founder], 40000);
+    struct dun_id theirs = world_status(w, (founder + 1) % 4).identity.id;
+    EXPECT_NAMED(w, "founder_cut_off",
+                 dun_id_is_none(theirs) ||
+                     dun_id_equal(theirs, world_status(w, founder).identity.id));
+}
+
+bool sim_founder_cut_off(bool trace)
+{
+    return world_tell(founder_cut_off, 4, trace);
+}
+
 /* A first primary's wall clock is far ahead, but it is deposed before the others hear of that. Its
  * files still have that time when all crash, just after a group's first message. */
 static void deposed_founder(struct world *w)

@@ -193,3 +193,29 @@ bool sim_sole_voter_wakes(bool trace)
 {
     return world_tell(sole_voter_wakes, 1, trace);
 }
+
+/* n2 replaces the only voter, whose slow disk has not heard of that when the power fails. */
+static void removed_voter_serves(struct world *w)
+{
+    struct host_file file = {
+        .name = "n1", .voters = "1", .join = "01", .directory = true, .background = true};
+    world_start(w, 0, file);
+    file.name = "n2";
+    world_start(w, 1, file);
+    EXPECT(w, world_until_ready(w, "01", 20000) && world_publish_all(w, 0, "old"));
+    world_run(w, 3000);
+    w->hosts[0].slower_ms = 60000;
+    struct change swap = {.add = world_names("2"), .remove = world_names("1")};
+    EXPECT(w, world_ask(w, 0, swap).code[0] == '\0' && world_until_voters(w, 1, "2", 15000));
+    world_crash(w, "0");
+    w->hosts[0].slower_ms = 0;
+    world_cut(w, "0", "1", true);
+    world_restart(w, "0");
+    EXPECT(w, world_publish_all(w, 1, "new"));
+    EXPECT_NAMED(w, "removed_voter_serves", !world_until_ready(w, "0", 20000));
+}
+
+bool sim_removed_voter_serves(bool trace)
+{
+    return world_tell(removed_voter_serves, 2, trace);
+}

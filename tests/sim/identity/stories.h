@@ -13,6 +13,7 @@ bool sim_names_differ(bool trace);
 
 /* foundings.c */
 bool sim_founder_dies(bool trace);
+bool sim_founder_cut_off(bool trace);
 bool sim_deposed_founder(bool trace);
 bool sim_foundings_race(bool trace);
 bool sim_existing(bool trace);
@@ -42,7 +43,10 @@ bool sim_expired_before_era(bool trace);
 bool sim_idle_clock_ahead(bool trace);
 bool sim_later_clock_returns(bool trace);
 bool sim_later_clock_at_start(bool trace);
+bool sim_later_entry_is_cut(bool trace);
 bool sim_downtime_comes_late(bool trace);
+bool sim_empty_voter_confirms(bool trace);
+bool sim_later_clock_trims(bool trace);
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
 bool sim_founded_beside_older(bool trace);
@@ -52,5 +56,6 @@ bool sim_spare_misses_first_id(bool trace);
 bool sim_old_level_rises(bool trace);
 bool sim_beside_old_cluster(bool trace);
 bool sim_sole_voter_wakes(bool trace);
+bool sim_removed_voter_serves(bool trace);
 
 #endif

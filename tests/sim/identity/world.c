@@ -77,7 +77,7 @@ static void open_files(struct host *h, struct node_config *c, bool discard)
     struct journal_config jc = {.store = h->store,
                                 .name = c->name,
                                 .id = c->id,
-                                .always = true,
+                                .always = !h->file.background,
                                 .restored = h->restored,
                                 .from_backup = h->from_backup,
                                 .discard = discard,

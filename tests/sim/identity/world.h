@@ -18,6 +18,7 @@ struct host_file {
     uint32_t voters_wanted;
     const char *cluster_name;
     bool existing, directory, together;
+    bool background; /* its store.sync */
     const char *zone;
     uint64_t replace_after_ms;                /* 0: two seconds */
     const struct store_namespace *namespaces; /* NULL: one that keeps all for WORLD_TTL_MS */
