@@ -65,7 +65,7 @@ class Probe {
   constructor(facts, build, port) {
     this.facts = facts;
     this.dunlin = join(build.bin, 'dunlin');
-    this.bench = build.hasBench ? [join(build.bin, 'dunlin-bench')] : [this.dunlin, 'bench'];
+    this.bench = [join(build.bin, 'dunlin-bench')];
     this.port = port;
     this.urls = [0, 1, 2].map((i) => `http://127.0.0.1:${port + i}`);
     this.admin = `http://127.0.0.1:${port - 52}`;
@@ -207,15 +207,6 @@ async function withCluster(facts, build, options, steps, shape = []) {
   }
 }
 
-/** Only the JSON of the tool, for a build whose peers had no admin port yet. */
-export function addLiveTool(facts, build) {
-  return withCluster(facts, build, [], async (p) => {
-    await addTool(p);
-    await addBenchmarks(p);
-    await addRecovery(p);
-  });
-}
-
 export async function addLive(facts, build) {
   // A broker that never responds is enough for Kafka's fields and metrics to appear.
   const broker = net.createServer((socket) => socket.on('error', () => {}).unref());
@@ -233,5 +224,5 @@ export async function addLive(facts, build) {
     await addRecovery(p);
     await addLostMajority(p);
   });
-  if (facts.has('command dunlin store')) await addEdgeAndStore(facts, build);
+  await addEdgeAndStore(facts, build);
 }

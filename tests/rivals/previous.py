@@ -1,7 +1,7 @@
 """Compares this build with the previous release: within each run, and then the run with the median ratio counts."""
 
 from collections import defaultdict
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from runs import Row, Run, figure
 from summary import FIGURES, SETTINGS
@@ -14,28 +14,25 @@ HIGHER_IS_BETTER = ("deliv_", "acked_", "resumes_", "conns_")  # beginnings of t
 class Target:
     title: str
     metric: str
-    ratio: float  # this build's figure, divided by the release's
     where: Row
 
 
 ALWAYS = {"work": "W2d", "system": "dunlin3+key always"}
 USERS = "dunlin3+2edges+key always"
-# The ratios are against this commit, release 0.3.0. Against any other, these figures should be no worse.
-TARGETS_BASE = "456406fb"
-# work_targets.go measures exactly these.
+# These figures should be no worse than the release's. work_targets.go measures exactly these.
 TARGETS = [
-    *(Target(f"Publishes per CPU-second with `always`, {n} in flight", "acked_cpu_s", 1.5, {**ALWAYS, "inflight": n})
+    *(Target(f"Publishes per CPU-second with `always`, {n} in flight", "acked_cpu_s", {**ALWAYS, "inflight": n})
       for n in ("64", "256")),
-    *(Target(f"Publishes per CPU-second in memory, {n} in flight", "acked_cpu_s", 1.3,
+    *(Target(f"Publishes per CPU-second in memory, {n} in flight", "acked_cpu_s",
              {"work": "W2", "system": "dunlin3+key", "inflight": n}) for n in ("64", "256")),
-    Target("Median latency of one publish with `always`, in µs", "p50_us", 0.8, {**ALWAYS, "inflight": "1"}),
-    Target("HTTP publishes per CPU-second with `always`, not batched", "deliv_cpu_s", 1.4,
+    Target("Median latency of one publish with `always`, in µs", "p50_us", {**ALWAYS, "inflight": "1"}),
+    Target("HTTP publishes per CPU-second with `always`, not batched", "deliv_cpu_s",
            {"work": "W7", "system": USERS, "batch": 1}),
-    Target("HTTP publishes per CPU-second with `always`, 100 in a batch", "deliv_cpu_s", 1.4,
+    Target("HTTP publishes per CPU-second with `always`, 100 in a batch", "deliv_cpu_s",
            {"work": "W7", "system": f"{USERS}, parallel", "batch": 100}),
-    *(Target(f"Deliveries per CPU-second in 100 channels of 10 subscribers, {n} in flight", "deliv_cpu_s", 1.25,
+    *(Target(f"Deliveries per CPU-second in 100 channels of 10 subscribers, {n} in flight", "deliv_cpu_s",
              {"work": "W1c", "system": "dunlin1", "window": n}) for n in (1, 16)),
-    Target("TLS handshakes per CPU-second", "conns_cpu_s", 1.25, {"work": "W3t", "system": "dunlin1"}),
+    Target("TLS handshakes per CPU-second", "conns_cpu_s", {"work": "W3t", "system": "dunlin1"}),
 ]
 
 
@@ -48,13 +45,13 @@ def no_worse_targets(runs: list[Run]) -> list[Target]:
         taken = [target.metric for target in TARGETS if target.where.items() <= row.items()]
         for metric in (metric for metric in FIGURES if row.get(metric) and metric not in taken):
             title = f"`{metric}` of {row['system']} {load}".strip()
-            targets[row["work"], title] = Target(title, metric, 1, where)
+            targets[row["work"], title] = Target(title, metric, where)
     return list(targets.values())
 
 
 def target_cells(target: Target, runs: list[Run]) -> list[str]:
     higher = target.metric.startswith(HIGHER_IS_BETTER)
-    title, goal = f"{target.title} ({target.where['work']})", f"{'≥' if higher else '≤'} {target.ratio:g}"
+    title, goal = f"{target.title} ({target.where['work']})", "≥ 1" if higher else "≤ 1"
     figures = defaultdict(list)
     for run in runs:
         for build in (None, "other"):
@@ -65,7 +62,7 @@ def target_cells(target: Target, runs: list[Run]) -> list[str]:
     # The worst run comes first, so of two middle runs the worse one counts.
     pairs = sorted(((new / old, new, old) for new, old in zip(figures[None], figures["other"], strict=True)),
                    reverse=not higher)
-    met = [ratio >= target.ratio if higher else ratio <= target.ratio for ratio, _, _ in pairs]
+    met = [ratio >= 1 if higher else ratio <= 1 for ratio, _, _ in pairs]
     middle = (len(pairs) - 1) // 2
     ratio, new, old = pairs[middle]
     verdict = f"{'met' if met[middle] else 'missed'} in {met.count(met[middle])} of {len(met)} runs"
@@ -73,10 +70,8 @@ def target_cells(target: Target, runs: list[Run]) -> list[str]:
             f"{goal}, {verdict}"]
 
 
-def previous_table(runs: list[Run], commit: str, only_targets: bool) -> str:
+def previous_table(runs: list[Run], only_targets: bool) -> str:
     works = {row["work"] for run in runs for row in run}
     targets = TARGETS if only_targets else [t for t in TARGETS if t.where["work"] in works] + no_worse_targets(runs)
-    if commit != TARGETS_BASE:
-        targets = [replace(target, ratio=1) for target in targets]
     head = ["workload", "this build", "previous release", "this ÷ previous", "range of the runs", "target"]
     return markdown(head, [target_cells(target, runs) for target in targets])

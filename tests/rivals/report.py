@@ -117,7 +117,7 @@ def print_report(setup: dict[str, str], runs: list[Run]) -> None:
 
 def print_against_previous(setup: dict[str, str], runs: list[Run]) -> None:
     print("\n== Commit {commit} against {beside}, on {cores} cores ({processor}) and {file_system}\n".format(**setup))
-    print(previous_table(runs, setup["beside"], only_targets=setup["previous"] == "targets"))
+    print(previous_table(runs, only_targets=setup["previous"] == "targets"))
     if setup["quick_look"]:
         print(f"\nThis was only a quick look, with `{setup['quick_look']}`.")
 
