@@ -118,9 +118,8 @@ story('a publish is timed, and a resume is counted', async () => {
 });
 
 story('without Kafka a peer serves, and says what is wrong', async () => {
-  const readyz = (await n1.readyz()).json();
-  assert.equal(readyz.ready, true);
-  assert.equal(readyz.kafka, 'failing');
+  await until('Kafka is failing', 20_000, async () => (await n1.readyz()).json().kafka === 'failing');
+  assert.equal((await n1.readyz()).json().ready, true);
   assert.equal(value(await metrics(n1), 'dunlin_kafka_failing'), 1);
   await n1.logged(/ kafka_down why=".*" remedy="start the brokers, or correct kafka.brokers/);
   const page = (await request(n1.admin, { agent: false })).text;

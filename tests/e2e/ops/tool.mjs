@@ -384,14 +384,14 @@ story('a peer without majority: pub is refused, a voter can be declared gone', a
   assert.match(log, / name=n1 code=\w+( missing=\S+ causes=\S+)? why=".+"/);
 });
 
-story('a peer whose /status has no verdict is too old to be judged', async () => {
+story('a /status without a verdict is no ground for any advice', async () => {
   const body = JSON.stringify({ name: 'n1', ready: true, missing: [], whole: true, voters: [{ name: 'n1' }] });
   const peer = createServer((req, res) => res.end(body)).unref();
   await new Promise((resolve) => peer.listen(0, '127.0.0.1', resolve));
-  for (const command of [['status'], ['status', '--can-stop', 'n1'], ['voters', 'list'], ['rebalance'], ['doctor']]) {
+  for (const command of [['status', '--can-stop', 'n1'], ['voters', 'list'], ['rebalance'], ['doctor']]) {
     const it = await tool(...command, '--server', `http://127.0.0.1:${peer.address().port}`);
     assert.notEqual(it.status, 0, command.join(' '));
-    assert.match(it.stdout + it.stderr, /runs a release that is too old for this tool/);
+    assert.match(it.stdout + it.stderr, /no \/status there/);
   }
   peer.close();
 });

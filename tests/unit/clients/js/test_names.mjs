@@ -1,7 +1,6 @@
 // The servers that one name stands for, with a resolver and time that the test controls.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { useDns } from '../../../../clients/js/addresses.js';
 import { events } from '../../../../clients/js/events.js';
 import { Servers } from '../../../../clients/js/servers.js';
 import { Wire, chance, pass } from './fake.mjs';
@@ -12,7 +11,8 @@ const V6 = ['2001:db8::1', '2001:db8::2', '2001:db8::3'];
 /** Without @addresses, lookups fail. */
 function resolveTo(addresses, ms = 1) {
   const found = addresses?.map((address) => ({ address, family: address.includes(':') ? 6 : 4 }));
-  useDns({ lookup: (_name, _options, done) => setTimeout(() => done(found ? null : new Error('no reply'), found), ms) });
+  const lookup = (_name, _options, done) => setTimeout(() => done(found ? null : new Error('no reply'), found), ms);
+  process.getBuiltinModule = () => ({ lookup });
 }
 
 /** The addresses of @count attempts that fail. */
