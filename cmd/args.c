@@ -11,6 +11,7 @@
 #include "cmd/spelling.h"
 #include "cmd/units.h"
 #include "transport/tls/tls_client.h"
+#include "transport/tls/tls_files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -232,7 +233,8 @@ static int read_secret_file(const struct args_opt *o, const char *source, const 
     const char *name = input ? "standard input" : path;
     int error = read_secret(input ? NULL : path, secret_of(o)->text);
     if (error == EILSEQ)
-        return args_fail(EXIT_USAGE, "%s: %s is binary; save the secret as text", source, name);
+        return args_fail(EXIT_USAGE, "%s: %s is binary or badly encoded; save it as UTF-8", source,
+                         name);
     if (error != 0 && !input && !secret_text_is_path(path))
         return args_fail(EXIT_SYSTEM,
                          "%s: cannot read the file: %s; its name is not shown, as it could be the "
@@ -365,9 +367,9 @@ static bool take_option(const struct args *a, int argc, char **argv, int *at, in
         return true;
     }
     if (o->kind == OPT_TRUST) {
-        if (tls_client_trust(value) == DUN_OK) return true;
-        *status = args_fail(EXIT_USAGE, "--%s: %.200s has no certificate in PEM that can be read",
-                            o->name, value);
+        char problem[TLS_FILE_PROBLEM_MAX];
+        if (tls_client_trust(value, problem)) return true;
+        *status = args_fail(EXIT_USAGE, "--%s: %.200s %s", o->name, value, problem);
         return false;
     }
     if (o->kind == OPT_TEXT) {

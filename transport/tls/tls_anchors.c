@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "transport/tls/tls_chain.h"
+#include "transport/tls/tls_files.h"
 
 #include <openssl/x509v3.h>
 #include <string.h>

@@ -5,9 +5,9 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/text.h"
+#include "transport/tls/tls_files.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
@@ -97,22 +97,6 @@ bool tls_certificate_has_issued(X509 *issuer, X509 *cert)
 static bool is_self_signed(X509 *cert)
 {
     return X509_self_signed(cert, 1) == 1;
-}
-
-STACK_OF(X509) * tls_certificates_read(const char *path)
-{
-    STACK_OF(X509) *all = sk_X509_new_null();
-    BIO *file = BIO_new_file(path, "re");
-    for (X509 *cert; file != NULL && (cert = PEM_read_bio_X509_AUX(file, NULL, NULL, "")) != NULL;)
-        if (sk_X509_push(all, cert) <= 0) X509_free(cert);
-    BIO_free(file);
-    ERR_clear_error();
-    return all;
-}
-
-void tls_certificates_free(STACK_OF(X509) * all)
-{
-    sk_X509_pop_free(all, X509_free);
 }
 
 /* ---- building ---- */
@@ -213,7 +197,7 @@ struct tls_chain *tls_chain_of_server(const char *path, X509 *leaf, STACK_OF(X50
 
 struct tls_chain *tls_chain_of_authorities(const char *path)
 {
-    STACK_OF(X509) *all = tls_certificates_read(path);
+    STACK_OF(X509) *all = tls_certificates_read(path, NULL);
     int count = sk_X509_num(all) < 0 ? 0 : sk_X509_num(all);
     struct tls_chain *c = create_chain(path, (size_t)count);
     c->of_authorities = true;

@@ -47,9 +47,6 @@ struct tls_judgement tls_chain_judge(const struct tls_chain *chain, struct tls_m
 bool tls_chain_judge_authority(const struct tls_chain *chain, uint32_t index, struct tls_moment at,
                                struct tls_judgement *out);
 
-/* Returns the certificates of a PEM file, or none if it cannot be read. */
-STACK_OF(X509) * tls_certificates_read(const char *path);
-void tls_certificates_free(STACK_OF(X509) * all);
 bool tls_certificate_has_issued(X509 *issuer, X509 *cert);
 int64_t tls_certificate_end_s(const X509 *cert);
 /* As "/CN=NAME", in ASCII without quotes. */

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "transport/tls/tls_chain.h"
 #include "transport/tls/tls_context.h"
+#include "transport/tls/tls_files.h"
 
 #include <arpa/inet.h>
 #include <openssl/err.h>
@@ -81,15 +82,6 @@ static SSL_CTX *context_of_host(void)
     return host_context;
 }
 
-/* A certificate in @file is trusted even if it is no root. */
-static bool load_authorities(SSL_CTX *ctx, const char *file)
-{
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
-    bool loaded = SSL_CTX_load_verify_file(ctx, file) == 1;
-    ERR_clear_error();
-    return loaded;
-}
-
 struct tls_trust *tls_trust_create(const char *file, const char *setting)
 {
     struct tls_trust *trust = dun_malloc(sizeof *trust);
@@ -97,7 +89,7 @@ struct tls_trust *tls_trust_create(const char *file, const char *setting)
     if (file == NULL) {
         SSL_CTX_up_ref(trust->context);
     } else {
-        load_authorities(trust->context, file);
+        (void)tls_authorities_read(file, SSL_CTX_get_cert_store(trust->context), NULL);
     }
     return trust;
 }
@@ -108,18 +100,10 @@ void tls_trust_destroy(struct tls_trust *trust)
     dun_free(trust);
 }
 
-bool tls_trust_is_readable(const char *file)
-{
-    SSL_CTX *ctx = make_context();
-    bool loaded = load_authorities(ctx, file);
-    SSL_CTX_free(ctx);
-    return loaded;
-}
-
-dun_err tls_client_trust(const char *file)
+bool tls_client_trust(const char *file, char *problem)
 {
     if (tool_context == NULL) tool_context = make_context();
-    return load_authorities(tool_context, file) ? DUN_OK : DUN_E_CONFIG;
+    return tls_authorities_read(file, SSL_CTX_get_cert_store(tool_context), problem);
 }
 
 void tls_check_init(struct tls_check *check, const struct tls_trust *trust)

@@ -17,11 +17,10 @@ struct tls_trust;
  * for messages; borrowed. */
 struct tls_trust *tls_trust_create(const char *file, const char *setting);
 void tls_trust_destroy(struct tls_trust *trust); /* after its connections; NULL is fine */
-bool tls_trust_is_readable(const char *file);    /* does it hold a certificate? */
 
 /* For the tools' --ca: connections without a struct tls_trust use @file instead of the authorities
- * of this host. Errors: DUN_E_CONFIG. */
-dun_err tls_client_trust(const char *file) DUN_MUST_USE;
+ * of this host. Errors: as tls_authorities_read(). */
+bool tls_client_trust(const char *file, char *problem) DUN_MUST_USE;
 
 /* The check of one connection's server. */
 struct tls_check {

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/text_file.h"
 #include "transport/codec/pem.h"
+#include "transport/tls/tls_files.h"
 
 #include <ctype.h>
 #include <endian.h>
@@ -404,7 +405,7 @@ struct tls_crl *tls_crl_read(const char *path, const char *ca_path,
 {
     struct tls_crl *crl = dun_calloc(1, sizeof *crl);
     struct dun_buf text = {0};
-    crl->authorities = tls_certificates_read(ca_path);
+    crl->authorities = tls_certificates_read(ca_path, NULL);
     crl->due_s = INT64_MAX;
     int error = dun_text_file_read(open(path, O_RDONLY | O_CLOEXEC), FILE_MAX, &text);
     /* Every list in DER has this tag, and no text has such a byte. */

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "transport/tls/tls_anchors.h"
 #include "transport/tls/tls_context.h"
+#include "transport/tls/tls_files.h"
 #include "transport/tls/tls_kernel.h"
 #include "transport/tls/tls_name.h"
 #include "transport/tls/tls_trial.h"
@@ -13,7 +14,6 @@
 #include <endian.h>
 #include <openssl/core_names.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 #include <pthread.h>
@@ -318,49 +318,24 @@ static int on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_
     return e == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
-/* A key that is encrypted would make OpenSSL ask for its passphrase on the terminal. */
-static int on_passphrase(char *buf, int size, int write, void *arg)
+static dun_err refuse_file(char *why, size_t why_size, const char *file, const char *what)
 {
-    (void)buf;
-    (void)size;
-    (void)write;
-    *(bool *)arg = true;
-    return 0;
-}
-
-static void describe(char *why, size_t why_size, const char *file, const char *what)
-{
-    unsigned long first = ERR_peek_error(); /* the later ones say only "system lib" */
-    const char *reason = ERR_SYSTEM_ERROR(first) ? strerror(ERR_GET_REASON(first))
-                                                 : ERR_reason_error_string(ERR_peek_last_error());
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
     snprintf(why, why_size, "%s %s%s%s", file, what, reason == NULL ? "" : ": ",
              reason == NULL ? "" : reason);
     ERR_clear_error();
-}
-
-static bool use_private_key(SSL_CTX *ctx, const struct tls_pair *pair, bool *encrypted)
-{
-    if (pair->key_pem == NULL)
-        return SSL_CTX_use_PrivateKey_file(ctx, pair->key, SSL_FILETYPE_PEM) == 1;
-    BIO *text = BIO_new_mem_buf(pair->key_pem, -1);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(text, NULL, on_passphrase, encrypted);
-    bool ok = key != NULL && SSL_CTX_use_PrivateKey(ctx, key) == 1;
-    EVP_PKEY_free(key);
-    BIO_free(text);
-    return ok;
+    return DUN_E_CONFIG;
 }
 
 /* Explains a key that does not fit, if the file begins with the issuer of a later certificate. */
-static void explain_order(const char *path, char *why, size_t why_size)
+static void explain_order(const char *path, STACK_OF(X509) * all, char *why, size_t why_size)
 {
-    STACK_OF(X509) *all = tls_certificates_read(path);
     char subject[TLS_SUBJECT_MAX] = "";
     for (int i = 1; i < sk_X509_num(all); i++) {
         X509 *first = sk_X509_value(all, 0), *later = sk_X509_value(all, i);
         if (X509_subject_name_cmp(first, later) != 0 && tls_certificate_has_issued(first, later))
             tls_certificate_subject(first, subject);
     }
-    tls_certificates_free(all);
     ERR_clear_error();
     if (subject[0] == '\0') return;
     snprintf(why, why_size,
@@ -369,36 +344,35 @@ static void explain_order(const char *path, char *why, size_t why_size)
              path, subject);
 }
 
+static dun_err use_private_key(SSL_CTX *ctx, const struct tls_pair *pair, STACK_OF(X509) * chain,
+                               char *why, size_t why_size)
+{
+    char problem[TLS_FILE_PROBLEM_MAX];
+    EVP_PKEY *key = tls_key_read(pair->key, pair->key_pem, problem);
+    if (key == NULL) return refuse_file(why, why_size, pair->key, problem);
+    bool is_taken = SSL_CTX_use_PrivateKey(ctx, key) == 1;
+    EVP_PKEY_free(key);
+    /* A key of another type, as EC beside RSA, is taken without the certificate. */
+    if (is_taken && SSL_CTX_check_private_key(ctx) == 1) return DUN_OK;
+    snprintf(why, why_size, "%s %s of the certificate", pair->key,
+             is_taken ? "is not the key" : "has a key that is not that");
+    explain_order(pair->cert, chain, why, why_size);
+    return DUN_E_CONFIG;
+}
+
 static dun_err use_files(SSL_CTX *ctx, const struct tls_pair *pair, char *why, size_t why_size)
 {
-    bool encrypted = false;
-    SSL_CTX_set_default_passwd_cb(ctx, on_passphrase);
-    SSL_CTX_set_default_passwd_cb_userdata(ctx, &encrypted);
-    ERR_clear_error();
-    if (SSL_CTX_use_certificate_chain_file(ctx, pair->cert) != 1) {
-        describe(why, why_size, pair->cert,
-                 SSL_CTX_get0_certificate(ctx) == NULL
-                     ? "has no certificate in PEM that can be read"
-                     : "has a certificate after the first that is damaged or cannot be used");
-        return DUN_E_CONFIG;
-    }
-    if (!use_private_key(ctx, pair, &encrypted)) {
-        describe(
-            why, why_size, pair->key,
-            encrypted
-                ? "is encrypted; decrypt it with `openssl pkey`, and let only this user read it"
-                : "has no key in PEM that can be read, or it is not that of the certificate");
-        if (!encrypted) explain_order(pair->cert, why, why_size);
-        return DUN_E_CONFIG;
-    }
-    SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
-    /* A key of another type, as EC beside RSA, was taken without the certificate. */
-    if (SSL_CTX_check_private_key(ctx) != 1) {
-        describe(why, why_size, pair->key, "is not the key of the certificate");
-        explain_order(pair->cert, why, why_size);
-        return DUN_E_CONFIG;
-    }
-    return DUN_OK;
+    char problem[TLS_FILE_PROBLEM_MAX];
+    STACK_OF(X509) *chain = tls_certificates_read(pair->cert, problem);
+    if (chain == NULL) return refuse_file(why, why_size, pair->cert, problem);
+    bool is_usable = SSL_CTX_use_certificate(ctx, sk_X509_value(chain, 0)) == 1;
+    for (int i = 1; is_usable && i < sk_X509_num(chain); i++)
+        is_usable = SSL_CTX_add1_chain_cert(ctx, sk_X509_value(chain, i)) == 1;
+    dun_err e =
+        is_usable ? use_private_key(ctx, pair, chain, why, why_size)
+                  : refuse_file(why, why_size, pair->cert, "has a certificate that cannot be used");
+    tls_certificates_free(chain);
+    return e;
 }
 
 static int go_on_anyway(int valid, X509_STORE_CTX *store)
@@ -426,15 +400,16 @@ static int verify_strictly(int valid, X509_STORE_CTX *store)
     return 0;
 }
 
-/* A ticket remembers that its client was certified. So it is bound to the authorities of that time,
- * and to the kind of listener. OpenSSL answers any other ticket with a full handshake. */
-static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, uint32_t profile)
+/* Names the authorities to clients, and binds tickets to them and to the kind of listener, because a
+ * ticket remembers that its client was certified. OpenSSL answers any other with a full handshake. */
+static bool announce_authorities(SSL_CTX *ctx, struct pairs *p, uint32_t profile)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
     uint8_t sum[SHA256_DIGEST_LENGTH] = {0}, one[SHA256_DIGEST_LENGTH] = {0};
     bool ok = all != NULL;
     for (int i = 0; ok && i < sk_X509_num(all); i++) {
-        ok = X509_digest(sk_X509_value(all, i), EVP_sha256(), one, NULL) == 1;
+        ok = X509_digest(sk_X509_value(all, i), EVP_sha256(), one, NULL) == 1 &&
+             SSL_CTX_add_client_CA(ctx, sk_X509_value(all, i)) == 1;
         for (size_t k = 0; k < sizeof sum; k++)
             sum[k] ^= one[k];
     }
@@ -447,19 +422,14 @@ static bool bind_tickets(SSL_CTX *ctx, struct pairs *p, uint32_t profile)
 static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file,
                              const struct tls_listener *l, char *why, size_t why_size)
 {
-    STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
-    SSL_CTX_set_client_CA_list(ctx, names);
+    char problem[TLS_FILE_PROBLEM_MAX] = "cannot be used", what[TLS_WHY_MAX];
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER,
                        l->profile->is_strict ? verify_strictly : go_on_anyway);
-    /* What the file names is trusted, also if it is not a root; its own issuer is not. */
-    X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
-    if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p, l->index))
+    if (tls_authorities_read(file, SSL_CTX_get_cert_store(ctx), problem) &&
+        announce_authorities(ctx, p, l->index))
         return DUN_OK;
-    char what[TLS_WHY_MAX];
-    snprintf(what, sizeof what, "of %s has no certificate in PEM that can be read",
-             l->profile->ca_key);
-    describe(why, why_size, file, what);
-    return DUN_E_CONFIG;
+    snprintf(what, sizeof what, "of %s %s", l->profile->ca_key, problem);
+    return refuse_file(why, why_size, file, what);
 }
 
 /* AES-128 comes with SHA-256, which makes the handshake cheaper than SHA-384 does. If the host's
@@ -555,8 +525,7 @@ static dun_err add_context(struct pairs *p, uint32_t pair, const struct tls_list
     int ok = SSL_CTX_use_cert_and_key(ctx, SSL_CTX_get0_certificate(from),
                                       SSL_CTX_get0_privatekey(from), issuers, 1);
     if (ok == 1) return use_client_ca(ctx, p, ca, l, why, why_size);
-    describe(why, why_size, "client.tls.cert", "cannot be used for all listeners");
-    return DUN_E_CONFIG;
+    return refuse_file(why, why_size, "client.tls.cert", "cannot be used for all listeners");
 }
 
 static dun_err use_crl(struct pairs *p, const struct tls_listener *l, struct tls_authorities files,

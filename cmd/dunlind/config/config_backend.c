@@ -6,7 +6,7 @@
 #include "cmd/secret_text.h"
 #include "transport/client/client_servers.h"
 #include "transport/hub/conn/backend.h"
-#include "transport/tls/tls_client.h"
+#include "transport/tls/tls_files.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -95,13 +95,16 @@ static void write_static_headers(struct config *c)
 void config_backend_check_authority(struct config *c, const char *key, const char *file)
 {
     if (file == NULL) return;
-    if (tls_trust_is_readable(file))
+    char problem[TLS_FILE_PROBLEM_MAX];
+    STACK_OF(X509) *all = tls_certificates_read(file, problem);
+    if (all != NULL)
         tls_check_authorities(c, key, file);
     else
         config_fault(c, config_source_of(c, key),
-                     "%s: %.200s has no certificate in PEM that can be read; name the file of the "
-                     "authority that signed the server's certificate",
-                     key, file);
+                     "%s: %.200s %s; name the file of the authority that signed the server's "
+                     "certificate",
+                     key, file, problem);
+    tls_certificates_free(all);
 }
 
 static bool lists(const struct config_list *l, const char *word)

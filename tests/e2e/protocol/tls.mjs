@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import net from 'node:net';
 import { join } from 'node:path';
@@ -334,6 +334,35 @@ while s.recv(65536):
     pass
 `;
   execFileSync('python3', ['-c', text, n2.ports.client, local.cert], { timeout: 20_000 });
+});
+
+story('PEM files read like clean ones, however they were saved or joined', async () => {
+  const [cert, key, other] = [local.cert, local.key, named.cert].map((path) => readFileSync(path, 'utf8'));
+  const wide = (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
+  let count = 0;
+  const save = (...parts) => {
+    const path = join(dir, `saved-${count++}.pem`);
+    writeFileSync(path, Buffer.concat(parts.map((part) => Buffer.from(part))), { mode: 0o600 });
+    return path;
+  };
+  const joins = [(a, b) => save(wide(a), wide(b)), (a, b) => save(a.trim(), b.trim()), (a, b) => save(`\ufeff${a.trim()}`, `\ufeff${b}`)];
+  for (const joined of joins) {
+    const { peers: [peer] } = await startCluster({ peers: 1, tls: { cert: joined(cert, other), key: joined(cert, key) } });
+    const shown = spawnSync('openssl', ['s_client', '-showcerts', '-connect', `127.0.0.1:${peer.ports.client}`], { encoding: 'utf8', input: '' });
+    assert.equal(shown.stdout.match(/^ *\d s:/gm).length, 2);
+    const { status, stderr } = await run(dunlin, ['pub', 'saved', '1', '--server', peer.url, '--ca', joined(other, cert)]).exited;
+    assert.equal(status, 0, stderr);
+    await peer.terminate();
+  }
+
+  for (const [file, why] of [[save(cert, wide(other)), /save it as UTF-8/], [save(cert, other.slice(0, -99)), /after the first that is damaged/]]) {
+    const check = (...settings) => spawnSync(dunlind, ['--check', '--dev', ...settings.flatMap((it) => ['--set', it])], { encoding: 'utf8' }).stderr;
+    const pair = [`client.tls.cert=${local.cert}`, `client.tls.key=${local.key}`];
+    assert.match(check(`client.tls.cert=${file}`, pair[1]), why);
+    assert.match(check(...pair, 'mqtt.tls_listen=127.0.0.1:1', `mqtt.client_ca=${file}`), why);
+    assert.match(check('backend.connect=https://127.0.0.1:1/', `backend.ca_file=${file}`), why);
+    assert.match((await run(dunlin, ['status', '--server', n1.url, '--ca', file]).exited).stderr, why);
+  }
 });
 
 story('--check finds what is wrong with the files', () => {

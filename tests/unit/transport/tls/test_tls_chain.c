@@ -1,6 +1,7 @@
 /* Claims of transport/tls/tls_chain.c. Times are hours from now. */
 #include "base/assert.h"
 #include "transport/tls/tls_chain.h"
+#include "transport/tls/tls_files.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -76,7 +77,7 @@ static struct tls_chain *chain_of(const struct row *r, bool of_authorities)
 {
     write_file(r->file, FILE_MAX);
     if (of_authorities) return tls_chain_of_authorities(path);
-    STACK_OF(X509) *others = tls_certificates_read(path);
+    STACK_OF(X509) *others = tls_certificates_read(path, NULL);
     X509 *leaf = sk_X509_shift(others);
     write_file(&r->at_host, 1);
     struct tls_chain *chain = tls_chain_of_server(path, leaf, others);

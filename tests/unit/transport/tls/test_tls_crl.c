@@ -1,6 +1,7 @@
 /* Claims of transport/tls/tls_crl.c. The first letter of a name selects its key. */
 #include "base/assert.h"
 #include "transport/tls/tls_crl.h"
+#include "transport/tls/tls_files.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
