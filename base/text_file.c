@@ -24,16 +24,28 @@ static bool convert_utf16(struct dun_buf *text)
     return is_valid;
 }
 
+/* Where files were joined, a byte order mark begins a later line too. */
+static void drop_marks(struct dun_buf *text)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < text->len; i++) {
+        bool begins_line = kept == 0 || text->data[kept - 1] == '\n';
+        if (begins_line && dun_slice_starts(dun_slice(text->data + i, text->len - i), "\ufeff"))
+            i += strlen("\ufeff") - 1;
+        else
+            text->data[kept++] = text->data[i];
+    }
+    if (kept < text->len) explicit_bzero(text->data + kept, text->len - kept);
+    text->len = kept;
+}
+
 int dun_text_file_decode(struct dun_buf *text)
 {
     struct dun_slice bytes = dun_buf_view(text);
     bool is_utf16 = dun_slice_starts(bytes, "\xff\xfe") || dun_slice_starts(bytes, "\xfe\xff");
     if ((is_utf16 && !convert_utf16(text)) || dun_slice_has(dun_buf_view(text), '\0'))
         return EILSEQ;
-    if (dun_slice_starts(dun_buf_view(text), "\ufeff")) {
-        dun_buf_drop_front(text, strlen("\ufeff"));
-        explicit_bzero(text->data + text->len, strlen("\ufeff"));
-    }
+    drop_marks(text);
     dun_buf_byte(text, '\0');
     text->len--;
     return 0;
@@ -55,7 +67,7 @@ int dun_text_file_read(int fd, size_t max, struct dun_buf *text)
 
 const char *dun_text_file_error(int error)
 {
-    return error == EILSEQ ? "it is binary, and no text" : strerror(error);
+    return error == EILSEQ ? "it is binary or badly encoded; save it as UTF-8" : strerror(error);
 }
 
 void dun_text_file_wipe(struct dun_buf *text)

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 
 /* Reads @fd to its end, and closes it unless it is standard input. A negative @fd fails with errno, so the
- * result of open() needs no check. @text must be empty. It gets the text without a byte order mark, and a
+ * result of open() needs no check. @text must be empty. It gets the text without byte order marks, and a
  * NUL beyond its length. In any case, the caller ends it with dun_text_file_wipe().
  * Returns 0 or an errno. EFBIG: the file has over @max bytes. EILSEQ: it is no text. */
 int dun_text_file_read(int fd, size_t max, struct dun_buf *text);

@@ -90,7 +90,7 @@ static char *read_text(struct config *c, const struct secret_file *f, struct dun
                    f->is_list ? "is larger than 64 MiB; is it the right file?"
                               : "is larger than 64 KiB; is it the right file?");
     else if (error == EILSEQ)
-        file_fault(c, f, "is binary; save it as text");
+        file_fault(c, f, "is binary or badly encoded; save it as UTF-8");
     else if (error != 0)
         read_fault(c, f, error);
     return error == 0 ? secret_text_trim((char *)text->data) : NULL;

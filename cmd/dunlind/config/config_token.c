@@ -54,7 +54,7 @@ static bool read_file(const struct origin *o, struct dun_buf *text)
     if (error != 0)
         config_fault(o->c, config_source_of(o->c, o->key), "%s: cannot read %.200s: %s%s", o->key,
                      o->name, dun_text_file_error(error),
-                     error == EILSEQ ? "; convert DER with openssl" : "");
+                     error == EILSEQ ? ", or convert DER with openssl" : "");
     return error == 0;
 }
 

@@ -662,7 +662,7 @@ static void explain(const struct file *f, const yaml_parser_t *p, const char *te
         for (size_t i = 0; i < len && i < p->problem_offset; i++)
             line += text[i] == '\n';
         const struct config_source at = source_at(f, line);
-        config_fault(f->c, &at, "this is not UTF-8 text; is it the right file?");
+        config_fault(f->c, &at, "this is not UTF-8 text; save the file as UTF-8");
         return;
     }
     const struct config_source at = source_at(f, line);

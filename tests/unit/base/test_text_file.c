@@ -32,6 +32,8 @@ static void a_saved_file_reads_like_a_clean_one(void **)
              {BYTES("a\r\n"), "a\r\n"},
              {BYTES("\ufeff"), ""},
              {BYTES("\ufeffa\ufeff"), "a\ufeff"},
+             {BYTES("\ufeffa\r\n\ufeff\ufeffb\n\ufeff"), "a\r\nb\n"},
+             {BYTES("\xff\xfez\0\n\0\xff\xfey\0"), "z\ny"},
              {BYTES("gr\xfc\xdf"), "gr\xfc\xdf"},
              {BYTES("\xff\xfe"), ""},
              {BYTES("\xff\xfe\xfc\0\xac\x20\x3d\xd8\x26\xdc"), "\u00fc\u20ac\U0001f426"},
