@@ -20,6 +20,8 @@
         DUN_ASSERT(refused == CURLE_OK);                               \
     } while (0)
 
+static const char HEAD_TOO_LARGE[] = "its answer has more than 64 headers, or 16 KiB of them";
+
 struct client_curl {
     uv_timer_t timer;
     CURLM *multi; /* NULL: destroyed */
@@ -50,6 +52,8 @@ static const char *explain(struct client_connection *c, CURLcode code)
     if (c->refusal != NULL) return c->refusal;
     if (c->tls.why[0] != '\0') return c->tls.why;
     if (code == CURLE_OK && c->head_done && c->exchange->status >= 200) return NULL;
+    if (code == CURLE_OUT_OF_MEMORY && c->exchange->heard) /* its word for a line of 100 KiB */
+        return HEAD_TOO_LARGE;
     if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY)
         return "it does not speak HTTP; check the port, and http:// or https://";
     if (code == CURLE_OK || code == CURLE_GOT_NOTHING || code == CURLE_PARTIAL_FILE ||
@@ -59,7 +63,8 @@ static const char *explain(struct client_connection *c, CURLcode code)
         return "its certificate is refused: hostname mismatch";
     if (code == CURLE_SSL_CONNECT_ERROR) {
         const char *reason = strstr(c->error, "routines::"); /* the rest is OpenSSL's numbers */
-        (void)snprintf(c->tls.why, sizeof c->tls.why, "no TLS: %s",
+        (void)snprintf(c->tls.why, sizeof c->tls.why,
+                       "no TLS: %s; check the port, and http:// or https://",
                        reason != NULL ? reason + strlen("routines::") : "the server went away");
         return c->tls.why;
     }
@@ -228,7 +233,7 @@ static size_t on_header(char *line, size_t, size_t len, void *ctx)
     }
     c->head_bytes += len;
     if (c->head_lines <= DUN_HTTP_HEADERS_MAX && c->head_bytes <= DUN_HTTP_HEADER_MAX) return len;
-    c->refusal = "its answer has more than 64 headers, or 16 KiB of them";
+    c->refusal = HEAD_TOO_LARGE;
     return CURL_WRITEFUNC_ERROR;
 }
 
@@ -237,7 +242,8 @@ static size_t on_body(char *bytes, size_t, size_t len, void *ctx)
     struct client_connection *c = ctx;
     dun_buf_add(&c->exchange->response, bytes, len);
     if (c->exchange->response.len <= c->exchange->response_max) return len;
-    c->refusal = "its answer is too long";
+    (void)snprintf(c->tls.why, sizeof c->tls.why, "its answer is too long: the limit is %u KiB",
+                   c->exchange->response_max >> 10);
     return CURL_WRITEFUNC_ERROR;
 }
 

@@ -14,7 +14,7 @@ static void say_failure(struct backends *b, const char *url, const char *why, bo
     if (!dun_log_due(&b->failure_log, now_ms, QUIET_MS)) return;
     dun_log(b->log, DUN_LOG_WARN, "backend_failed url=%s why=\"%s\" remedy=\"%s\"", url, why,
             has_answered ? "correct the body of the backend's response"
-                         : "see the backend's own log; if it is merely slow, raise "
+                         : "correct the URL or the backend; if that is merely slow, raise "
                            "backend.timeout or backend.connections");
 }
 

@@ -518,6 +518,8 @@ static void responses_are_whole_and_bounded_or_refused(void **state)
         {"HTTP/1.1 200 OK\r\n\r\n", "a", "too long"},
         {"HTTP/1.1 200 OK\r\n", "A: b\r\n", "64 headers"},
         {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n", "A: b\r\n", "64 headers"},
+        {"HTTP/1.1 200 OK\r\nA: ", "a line that is longer than the 100 KiB that libcurl reads",
+         "16 KiB"},
         {"", "HTTP/1.1 100 Continue\r\n\r\n", "16 KiB"},
     };
     struct fixture *f = *state;
