@@ -132,7 +132,7 @@ static uint32_t index_of(const struct store_namespace *list, uint32_t count, con
 
 struct shrink_census {
     const struct store *store;
-    bool unsure;
+    bool unsure, several_unknown;
     /* These three are the earlier settings. */
     uint64_t max_memory;
     struct store_namespace namespaces[STORE_NAMESPACES_MAX];
@@ -223,7 +223,9 @@ static bool note_unknown(struct shrink_census *c, struct dun_slice channel)
     struct dun_slice part = store_namespace_of(channel, false);
     memcpy(name, part.data, part.len < DUN_NAME_MAX ? part.len : DUN_NAME_MAX);
     if (store_namespace_is_internal(name)) return false;
-    memcpy(c->holdings[BEFORE][STORE_NS_NONE].options.name, name, sizeof name);
+    struct holding *gone = &c->holdings[BEFORE][STORE_NS_NONE];
+    c->several_unknown |= gone->messages != 0 && strcmp(gone->options.name, name) != 0;
+    memcpy(gone->options.name, name, sizeof name);
     return true;
 }
 
@@ -303,7 +305,9 @@ struct shrink_loss shrink_census_end(struct shrink_census *c, uint64_t snapshot_
     const struct holding *gone = &c->holdings[BEFORE][STORE_NS_NONE];
     if (gone->messages != 0) {
         loss = (struct shrink_loss){0};
-        note_loss(&loss, &gone->options, gone->messages, 0);
+        note_loss_of(c->several_unknown ? "messages, with those of further missing namespaces"
+                                        : "messages",
+                     &loss, &gone->options, gone->messages, 0);
     }
     dun_free(c->lengths);
     dun_free(c);

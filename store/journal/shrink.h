@@ -16,7 +16,7 @@ void shrink_settings_write(const struct store *s, struct dun_buf *out);
 /* The largest namespace that loses most of its messages, bytes or owed messages. */
 struct shrink_loss {
     uint64_t before, after; /* both are 0 if there is no such namespace */
-    const char *unit;       /* which of the three they count */
+    const char *unit;       /* what they count */
     char name[DUN_NAME_MAX + 1];
     bool unsure; /* the earlier settings are not known, and were taken to keep everything */
 };

@@ -128,6 +128,18 @@ static void settings_that_are_cut_count_as_unknown(void **state)
     store_destroy(s);
 }
 
+static void several_missing_namespaces_are_not_reported_as_one(void **)
+{
+    struct store *s = store_with((struct settings){0});
+    struct shrink_census *census = shrink_census_begin(s, dun_slice_str(""));
+    shrink_census_add(census, 0, dun_slice_str("b:1"), 0, 1, true);
+    shrink_census_add(census, 0, dun_slice_str("c:1"), 0, 1, true);
+    struct shrink_loss loss = shrink_census_end(census, 0);
+    assert_int_equal(loss.before, 2);
+    assert_non_null(strstr(loss.unit, "further missing namespaces"));
+    store_destroy(s);
+}
+
 static void a_missing_namespace_is_a_loss_whatever_the_earlier_settings(void **state)
 {
     (void)state;
@@ -244,6 +256,7 @@ int main(void)
         cmocka_unit_test(only_the_loss_of_most_unexpired_messages_counts),
         cmocka_unit_test(two_limits_below_one_message_keep_nothing),
         cmocka_unit_test(settings_that_are_cut_count_as_unknown),
+        cmocka_unit_test(several_missing_namespaces_are_not_reported_as_one),
         cmocka_unit_test(a_missing_namespace_is_a_loss_whatever_the_earlier_settings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
