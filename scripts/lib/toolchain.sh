@@ -13,10 +13,11 @@ toolchain_home=$(readlink -m "${BASH_SOURCE[0]}/../../../build/toolchain")
 
 # toolchain_lack TOOL: prints a line if the tool is missing or too old.
 toolchain_lack() {
-    local minimum=${toolchain_minimum[$1]} said
+    local minimum=${toolchain_minimum[$1]} said origin=
     local -a query
     case $1 in
     gcc)
+        origin=${CC:+; the variable CC names it, so change or unset that}
         read -ra query <<<"${CC:-cc} -dumpfullversion -dumpversion"
         [[ $(${CC:-cc} --version 2>/dev/null) != *clang* ]] || minimum=${toolchain_minimum[clang]}
         ;;
@@ -27,11 +28,11 @@ toolchain_lack() {
     maven) query=(mvn --batch-mode --version) ;;
     esac
     if ! type -P "${query[0]}" >/dev/null; then
-        echo "$minimum or later: ${query[0]} is not installed"
-    elif ! said=$("${query[@]}" 2>/dev/null </dev/null) || [[ ! $said =~ [0-9]+(\.[0-9]+)* ]]; then
+        echo "$minimum or later: ${query[0]} is not installed$origin"
+    elif ! said=$("${query[@]}" 2>/dev/null </dev/null) || [[ ! $said =~ (^|[ vo])([0-9]+(\.[0-9]+)*) ]]; then
         echo "$minimum or later: \`${query[*]}\` fails"
-    elif ! printf '%s\n' "${minimum#* }" "${BASH_REMATCH[0]}" | sort --version-sort --check=quiet; then
-        echo "$minimum or later: $(type -P "${query[0]}") is version ${BASH_REMATCH[0]}"
+    elif ! printf '%s\n' "${minimum#* }" "${BASH_REMATCH[2]}" | sort --version-sort --check=quiet; then
+        echo "$minimum or later: $(type -P "${query[0]}") is version ${BASH_REMATCH[2]}$origin"
     fi
 }
 
