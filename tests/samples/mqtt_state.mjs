@@ -122,11 +122,12 @@ export async function makeBacklogs(peer, name) {
 /**
  * @param {Peer} peer
  * @param {string} name
+ * @param {{ restored?: boolean }} options A restore begins a new epoch, of which the first message tells.
  */
-export async function expectBacklogs(peer, name) {
+export async function expectBacklogs(peer, name, { restored = false } = {}) {
   for (const id of ['sleeper', 'shift']) {
     const waiting = await (await session(peer, `${name}-${id}`)).messages(OWED.length, 60_000);
     assert.deepEqual(textsOf(waiting), OWED, id);
-    assert.ok(!waiting.some(hasGap), id);
+    assert.ok(!waiting.slice(restored ? 1 : 0).some(hasGap), id);
   }
 }

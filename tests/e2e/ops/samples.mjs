@@ -79,7 +79,7 @@ for (const name of fs.globSync('*.tar.gz', { cwd: samples }).map((file) => file.
     await expectHistories(peers, expected, { sameEpoch: false });
     await restartAll(peers);
     await expectHistories(peers, expected, { sameEpoch: false });
-    for (const place of expected.backlogs ?? []) await expectBacklogs(peers[2], place);
+    for (const place of expected.backlogs ?? []) await expectBacklogs(peers[2], place, { restored: true });
     for (const peer of peers) assert.doesNotMatch(peer.log.join('\n'), / history_(shrinks|set_aside) /);
   });
 }
@@ -96,8 +96,10 @@ for (const name of ['0.3.0', '0.4.0'])
 
     await replace(n1, dunlind);
     await n1.logged(new RegExp(` version_mismatch .*remedy="${STEPS}"`), 30_000);
-    const { ready, code, reason } = (await n1.readyz()).json();
-    assert.deepEqual([ready, code, reason.includes(STEPS)], [false, 'wire_version', true]);
+    await until('n1 says why it is not ready', 30_000, async () => {
+      const { ready, code, reason } = (await n1.readyz()).json();
+      return !ready && code === 'wire_version' && reason.includes(STEPS);
+    });
     assert.match((await tool([n1], 'status')).stdout, /put 0\.5\.0 back, and run dunlin cluster upgrade/);
     await until('the others serve', 30_000, () => call(n2, 'publish', { channel: 'meanwhile', data: 1, idempotency_key: 'k' }));
     for (const peer of [n2, n3]) assert.equal((await peer.status()).cluster.format_level, level);
