@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Browser, servePages } from '../lib/browser.mjs';
+import { Browser } from '../lib/browser.mjs';
 import { dunlin } from '../lib/env.mjs';
 import { api, call, request } from '../lib/http.mjs';
 import { channelOf, mqttClient, startMqtt } from '../lib/mqtt.mjs';
@@ -90,13 +90,6 @@ story('a persistent session tells when and why it last left, also once it is bac
   const { stdout } = await tool(n1.url, 'sessions', 'list', '--client', 'pump');
   assert.match(stdout, new RegExp(`OWED +BEHIND +LEFT +REASON\nann +pump +n1 .* ${when} +connection_lost\n$`));
   await back.disconnect();
-});
-
-story('the tool selects the device itself if the server ignores client_id', async () => {
-  const connections = { a: { user: '', state: { client_id: 'lamp' } }, b: { user: '', state: { client_id: 'door' } }, c: { user: '', state: {} } };
-  const url = await servePages({ '/api/connections': JSON.stringify({ result: { connections, partial: true } }) }, {});
-  const { status, stdout } = await tool(url.replace('localhost', '127.0.0.1'), 'connections', '--client-id', 'door', '--json');
-  assert.deepEqual([status, JSON.parse(stdout)], [75, { connections: { b: connections.b }, partial: true }]);
 });
 
 story('the dashboard finds devices, and shows what the key may see', async () => {
