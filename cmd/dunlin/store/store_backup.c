@@ -169,16 +169,17 @@ static int back_up_to_file(struct backup_job *job, const char *file)
     int out = mkostemp(temporary, O_CLOEXEC); /* for its owner only */
     if (out >= 0) handle_stop_signals(abandon_backup);
     mask_stop_signals(SIG_UNBLOCK);
-    status = out < 0 ? fail_on(file) : take_backup(job, out);
-    if (out >= 0 && status == EXIT_FINE && fsync(out) != 0) status = fail_on(file);
+    if (out < 0) return fail_on(file);
+    status = take_backup(job, out);
+    if (status == EXIT_FINE && fsync(out) != 0) status = fail_on(file);
     if (status == EXIT_FINE)
         status =
             earlier_backup_spare(file, &(struct new_backup){job->dir, job->summary,
                                                             lseek(out, 0, SEEK_CUR), job->force});
     if (status == EXIT_FINE && rename(temporary, file) != 0) status = fail_on(file);
-    if (out >= 0 && status != EXIT_FINE) (void)unlink(temporary);
+    if (status != EXIT_FINE) (void)unlink(temporary);
     if (status == EXIT_FINE && durable_sync(out) != 0) status = fail_on(file);
-    if (out >= 0) close(out);
+    close(out);
     return status;
 }
 

@@ -10,7 +10,7 @@ import { channelOf, mqttClient, NAMESPACE } from '../lib/mqtt.mjs';
 import { range } from '../lib/mqtt_faults.mjs';
 import { Cluster, freePort, run, story } from '../lib/peers.mjs';
 import { holderOf, lossesReach, planRoutes, routeMetric, SOON, startRoutes } from '../lib/routes.mjs';
-import { succeeds, tool } from '../lib/voters.mjs';
+import { tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
 
 const kafka = await startKafka({ sasl: true, acl: true });

@@ -1,16 +1,14 @@
 // Provokes each finding of docs/reference/findings.md, and sees it in all six places, at voters and at edges.
 // The slow ones need DUN_TEST_FULL=1. With DUN_SCREENSHOTS=DIR, that form keeps a picture of each.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { rmdirSync, statfsSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { LIBRARY } from '../../chaos/skew.mjs';
 import { throttle } from '../lib/cpu_limit.mjs';
 import { diskCluster, setFault, useDirectory } from '../lib/disk.mjs';
-import { dunlin, dunlinBench, dunlind, full } from '../lib/env.mjs';
+import { dunlin, dunlinBench, full } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { mqttClient, planMqtt, startMqtt } from '../lib/mqtt.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';

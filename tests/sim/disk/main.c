@@ -60,7 +60,9 @@ int main(int argc, char **argv)
         if (option == 'm') dun_mutation = mutation_named(optarg);
         trace |= option == 't';
     }
-    if (dun_mutation != 0 && DUN_MUTATION == 0) option = '?';
+#if !defined(DUN_SIM_MUTATIONS) || defined(DUN_COVERAGE)
+    if (dun_mutation != 0) option = '?';
+#endif
     if (option != '?' && optind == argc && count != 0 && dun_mutation >= 0)
         return run_seeds(first, count, trace);
     (void)fputs("usage: dunlin-sim-disk [--seed FIRST] [--seeds COUNT] [--mutate NAME] [--trace]\n"

@@ -157,9 +157,8 @@ static enum subscribe_step after_layout(struct subscribe *sb, const struct log_p
     if (page->position.epoch == 0 ||
         (page->count == 1 && part_layout_read(page->msgs[0], &sb->parts->layout)))
         return take_layout(sb);
-    return refuse(
-        sb, DUN_E_IO,
-        "this edge's voter does not offer the pattern; give it allow_wildcards");
+    return refuse(sb, DUN_E_IO,
+                  "this edge's voter does not offer the pattern; give it allow_wildcards");
 }
 
 static enum subscribe_step begin(struct subscribe *sb)

@@ -151,8 +151,7 @@ static void the_figures_of_an_edge_come_back(void **state)
     assert_text(r.edge.voter, "n2");
     assert_true(r.edge.behind_ms == 1 && r.edge.channels_lagging == 2 && r.spare_candidate);
     assert_true(r.edge.channel_bytes == 3 && r.edge.channel_bytes_max == 4);
-    assert_false(r.figures.spare.is_present || r.state_refuses ||
-                 r.history_kept_s.is_present);
+    assert_false(r.figures.spare.is_present || r.state_refuses || r.history_kept_s.is_present);
     assert_null(r.keeps_less.namespace.data);
     fx_destroy(f);
 }
