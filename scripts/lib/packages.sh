@@ -21,6 +21,7 @@ fi
 
 packages_build=(
     gcc cmake binutils libc6-dev ninja-build pkg-config git ca-certificates ccache
+    make # with which GCC optimises in parallel while it links
     libuv1-dev libnng-dev libmsgpack-dev libsodium-dev "$packages_http"
     libyaml-dev libssl-dev zlib1g-dev libxxhash-dev librdkafka-dev libcurl4-openssl-dev libunistring-dev
 )
@@ -60,7 +61,6 @@ packages_have_apt || packages_first+=(prometheus) # with apt, packages_prometheu
 packages_test=(
     "${packages_first[@]}"
     clang-22 libclang-rt-22-dev spin
-    make # for the librdkafka of the preset tsan
     libhttp-parser-dev # the releases that the upgrade tests build know no llhttp
     netcat-openbsd nftables nginx libnginx-mod-stream
     uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
