@@ -38,6 +38,8 @@ bool sim_wrong_directory(bool trace);
 bool sim_started_alone(bool trace);
 bool sim_rolled_back(bool trace);
 bool sim_view_starts_twice(bool trace);
+
+/* clocks.c */
 bool sim_wrong_clock(bool trace);
 bool sim_expired_before_era(bool trace);
 bool sim_idle_clock_ahead(bool trace);
@@ -47,6 +49,8 @@ bool sim_later_entry_is_cut(bool trace);
 bool sim_downtime_comes_late(bool trace);
 bool sim_empty_voter_confirms(bool trace);
 bool sim_later_clock_trims(bool trace);
+
+/* levels.c */
 bool sim_upgrade_waits_for_all(bool trace);
 bool sim_upgrade_outlives_faults(bool trace);
 bool sim_founded_beside_older(bool trace);
