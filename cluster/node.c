@@ -173,12 +173,14 @@ static uint64_t next_tick_ms(const struct node *n)
 
 /* The first client must not see what expired while the peer was down. The packet that makes the
  * peer ready may also bring the time, or old messages, so an earlier trim is not enough. */
-static void note_readiness(struct node *n, bool ready)
+static void note_readiness(struct node *n, const struct node_status *status)
 {
+    bool ready = status->ready;
     bool is_first = ready && !n->local.was_ready && role_replicates(&n->role);
     store_set_current(n->local.config.store, ready);
     for (uint32_t g = 0; is_first && g < n->groups.count; g++)
         store_trim(n->local.config.store, g, vsr_clock(n->groups.at[g]));
+    node_time_tick(n, status);
     service_tick(&n->service, ready);
 }
 
@@ -203,7 +205,7 @@ static void tick(struct node *n)
         struct node_status status;
         node_status(n, &status);
         agreement_tick(&n->agreement, &n->peers, &status.change.names);
-        note_readiness(n, status.ready);
+        note_readiness(n, &status);
         n->schedule.tick_ms = next_tick_ms(n);
     }
     flush(n);
@@ -216,7 +218,7 @@ static void note_first_ready(struct node *n)
     struct node_status status;
     if (n->local.was_ready) return;
     node_status(n, &status);
-    if (status.ready) note_readiness(n, true);
+    if (status.ready) note_readiness(n, &status);
 }
 
 uint64_t node_deadline_ms(const struct node *n)
@@ -330,6 +332,8 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     bool first = node_now_ms(n) == 0;
     n->groups.shared.now_ms = ev->now_ms;
     n->groups.shared.wall_ms = ev->wall_ms;
+    walls_note(&n->groups.shared.walls, n->groups.shared.replicas.self, ev->wall_ms, ev->now_ms,
+               ev->now_ms);
     node_edge_step(n);
     if (first && n->groups.shared.journal != NULL) groups_disk_begin(&n->groups);
     switch (ev->type) {

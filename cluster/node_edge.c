@@ -42,11 +42,8 @@ static void update_server(struct node *n)
                                .heard = s.voters_heard,
                                .spare = s.change.spare,
                                .names = s.change.names};
-    for (uint32_t g = 0; g < n->groups.count; g++) {
+    for (uint32_t g = 0; g < n->groups.count; g++)
         if (s.lagging[g]) state.lagging[g / 8] |= (uint8_t)(1U << g % 8);
-        if (vsr_clock(n->groups.at[g]) > state.clock_ms)
-            state.clock_ms = vsr_clock(n->groups.at[g]);
-    }
     bool edges = e->edges_ms != 0 && node_now_ms(n) - e->edges_ms < EDGES_MS;
     edge_server_set(e->server, identity_allows_reads(&n->identity) && role_replicates(&n->role),
                     s.ready && e->turn == 0, edges, &state);
@@ -201,7 +198,12 @@ static uint64_t host_applied(const struct edge_host *h, uint32_t group)
 
 static uint64_t host_clock(const struct edge_host *h, uint32_t group)
 {
-    return vsr_clock_settled(node_of(h)->groups.at[group]);
+    return vsr_clock(node_of(h)->groups.at[group]);
+}
+
+static uint64_t host_time(const struct edge_host *h)
+{
+    return node_voters_time_ms(node_of(h));
 }
 
 static const struct edge_host_ops host_ops = {.send = host_send,
@@ -220,7 +222,8 @@ static const struct edge_host_ops host_ops = {.send = host_send,
                                               .barrier = host_barrier,
                                               .change = host_change,
                                               .applied = host_applied,
-                                              .clock = host_clock};
+                                              .clock = host_clock,
+                                              .time = host_time};
 
 void node_edge_init(struct node *n)
 {

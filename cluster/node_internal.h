@@ -94,6 +94,11 @@ void node_groups_flush(struct node *n);
 /* Fills @s from this peer's own groups, even if its clients read the cache. */
 void node_status_of_groups(const struct node *n, struct node_status *s);
 
+/* ---- node_time.c ---- */
+
+uint64_t node_voters_time_ms(const struct node *n); /* the time of day by their wall clocks */
+void node_time_tick(struct node *n, const struct node_status *status);
+
 /* ---- node_edge.c: events for both ends of a session ---- */
 
 void node_edge_init(struct node *n);

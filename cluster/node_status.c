@@ -450,12 +450,6 @@ static void conclude_status(const struct node *n, struct node_status *s)
     s->service = s->ready ? NODE_SERVES : n->service.when_unready;
 }
 
-uint64_t node_clock(const struct node *n, uint32_t group)
-{
-    if (role_reads_cache(&n->role)) return edge_client_clock(n->edge.client, group);
-    return vsr_clock_settled(n->groups.at[group]);
-}
-
 void node_status(const struct node *n, struct node_status *s)
 {
     const struct node_edge *e = &n->edge;

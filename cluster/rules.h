@@ -86,7 +86,7 @@
     X(LEVEL_IS_REQUIRED, old_peer_joins, "a peer takes part without knowing the format level")     \
     /* A peer that joined a running cluster of a lower level would raise it under older peers. */  \
     X(KEEPS_OUT_OF_OLD_CLUSTER, joins_old_cluster,                                                 \
-      "a peer joins a cluster that is not upgraded")                                            \
+      "a peer joins a cluster that is not upgraded")                                               \
     /* C5. Among the same ids only one founding can start, so a vote for another one promises      \
      * nothing. */                                                                                 \
     X(FOUNDING_VOTE_IS_VOID, founding_vote_binds,                                                  \
@@ -101,20 +101,22 @@
     /* B2. Restored files take no other peer's log, unless the voters have overruled the           \
      * restore. */                                                                                 \
     X(RESTORE_STANDS, restore_gives_way, "any peer with a newer log undoes a restore")             \
-    /* ---- files: vsr_loss.c, vsr_clock.c ---- */                                                 \
+    /* ---- files: vsr_loss.c ---- */                                                              \
     /* K3. Before a peer continues its committed log with another's, the two are compared. */      \
     X(LOGS_ARE_COMPARED, logs_not_compared, "a log is continued by one that contradicts it")       \
     /* K3. A peer gives up what only it has committed when the epoch has changed, and no           \
      * earlier. */                                                                                 \
     X(LOSS_CHANGES_EPOCH, loss_keeps_epoch, "a peer gives up its commits under the same epoch")    \
-    X(CLOCKS_THAT_AGREE, one_clock_trims, "one wall clock says how long the cluster was down")     \
-    /* K5. We continue a silent peer's last report by our own clock, so it would only repeat our   \
-     * guess. */                                                                                   \
-    X(GUESS_IS_IGNORED, silent_peer_guesses, "a peer's old report confirms a downtime")            \
-    /* K5. The clock of a peer that has voted for a new era counts there, although it has yet to   \
-     * enter it. */                                                                                \
-    X(ERA_INHERITS_CLOCK, era_forgets_clock, "a new era ignores the time that its voters counted") \
-    X(CLOCK_IS_OUTDATED, absent_clock_counts, "a peer's clock ages entries that it has missed")    \
+    /* ---- time: vsr_clock.c, node_time.c ---- */                                                 \
+    X(STAMP_IGNORES_WALL, wall_clock, "ages are measured by the wall clock of the primary")        \
+    X(ENTRY_SETS_CLOCK, entry_keeps_clock, "a later clock ages the entries that a peer copies")    \
+    X(READING_NEEDS_LOG, any_log_counts, "a peer's clock ages entries that it has missed")         \
+    X(VIEW_KEEPS_READINGS, view_forgets_clock, "a view ignores the time that its voters counted")  \
+    X(LAG_BEHIND_QUORUM, one_clock_lags, "one wall clock says when the cluster stopped")           \
+    X(DOWNTIME_NEEDS_QUORUM, one_clock_trims, "one wall clock says when the cluster started")      \
+    X(LARGEST_LAG_COUNTS, outdated_lag, "a voter that stopped early tells the downtime")           \
+    X(VIEW_AWAITS_WALLS, slow_clock_decides, "the first two of three clocks tell the downtime")    \
+    X(TIME_ADDS_LAG, stamp_is_time, "a message's time is that of its group's clock")               \
     /* ---- what clients rely on ---- */                                                           \
     X(CONTACT_MS, half_contact, "a peer that we hear is taken to hear us")                         \
     /* A peer that starts meets the others one after the other, and has a majority before it has   \
@@ -141,17 +143,6 @@
     X(OWN_PAUSE_EXCUSES, own_pause_blames_others, "timeouts run while a peer does not")            \
     /* The requests of one origin enter a log in the order of their numbers: publish/admit.c. */   \
     X(REQUESTS_KEEP_ORDER, requests_overtake, "a primary takes requests in any order")             \
-    X(ENTRY_MS, wall_clock, "ages are measured by the wall clock of the primary")                  \
-    X(CLOCK_IS_PROVISIONAL, founders_clock, "a deposed first primary's wall clock stays in force") \
-    /* An idle group's clock is turned in small steps. After one large turn back, the next message \
-     * would look that old to peers that have yet to hear of it. */                                \
-    X(IDLE_CLOCK_TURNS, idle_clock_jumps, "an idle group's clock is turned back in one step")      \
-    /* A peer takes the clock that comes with a log even if its own is later. By its own clock,    \
-     * the messages in that log would look older than they are. */                                 \
-    X(COPY_SETS_CLOCK_BACK, copy_keeps_clock, "a peer that copies a log keeps its later clock")    \
-    /* A deposed primary may have dated entries later than its successor's clock shows. Once those \
-     * are cut from its log, they no longer keep it from following that clock. */                  \
-    X(CLOCK_FORGETS_CUT_ENTRIES, cut_entry_holds_clock, "a discarded entry keeps a clock ahead")   \
     /* ---- edges ---- */                                                                          \
     /* An edge reports a channel's jump before the messages that follow it. */                     \
     X(EDGE_TELLS_JUMP_IN_ORDER, jump_before_resync,                                                \
@@ -221,6 +212,7 @@
      * the group's table of origins until the group had caught up, and a full table takes no       \
      * other. */                                                                                   \
     X(EDGE_KNOWS_CLOCKS, edge_one_clock, "an edge takes the highest clock for that of each group") \
+    X(EDGE_TAKES_STAMPS, edge_keeps_clock, "an edge's later clock ages a new message")             \
     X(EDGE_RECENT_MS, no_floor_retention, "a voter keeps only the history for edges")
 /* clang-format on */
 
@@ -299,19 +291,6 @@ static inline bool rules_era_prevails(int choice_order, bool is_later)
     return choice_order == 0 || !RULE(ERA_PREVAILS) ? is_later : choice_order > 0;
 }
 
-/* K5. So many wall clocks must show that a time has come, before messages and keys age by it. */
-static inline uint32_t rules_clocks_that_agree(uint32_t majority)
-{
-    return RULE(CLOCKS_THAT_AGREE) ? majority : 1;
-}
-
-/* K5. A peer's clock says nothing of the age of a log that ends at @head, if that log is of another
- * view than the peer's own and goes beyond its @commit. */
-static inline bool rules_clock_is_outdated(bool same_view, uint64_t commit, uint64_t head)
-{
-    return !same_view && commit < head && RULE(CLOCK_IS_OUTDATED);
-}
-
 /* When a voter was last in contact: it had a packet that we sent at @echo_ms. That we heard it, at
  * @heard_ms, does not show that it hears us. */
 static inline uint64_t rules_contact_ms(uint64_t echo_ms, uint64_t heard_ms)
@@ -348,18 +327,6 @@ static inline bool rules_may_serve(uint32_t groups_behind, uint32_t groups)
 static inline uint64_t rules_backlog_age_ms(uint64_t pause_ms)
 {
     return RULE(BACKLOG_AGE_MS) ? pause_ms : 0;
-}
-
-/* Entries are stamped by the group's clock, which no wall clock can move on. */
-static inline uint64_t rules_entry_ms(uint64_t clock_ms, uint64_t wall_ms)
-{
-    return !RULE(ENTRY_MS) && wall_ms > clock_ms ? wall_ms : clock_ms;
-}
-
-/* A log that ends at @head has at most the founding entry, so its clock may be a deposed primary's. */
-static inline bool rules_clock_is_provisional(uint64_t head)
-{
-    return head <= 1 && RULE(CLOCK_IS_PROVISIONAL);
 }
 
 /* An edge tells each new voter where it is in a channel. Epoch 0 would mean: at the end. */

@@ -48,7 +48,7 @@ struct wire_header {
     struct dun_id id;
     uint32_t heard_count;
     uint32_t heard[DUN_REPLICAS_MAX];
-    uint64_t wall_ms; /* its wall clock; only used to report how far clocks differ */
+    uint64_t wall_ms; /* its wall clock; see vsr/walls.h */
     /* The sender's monotonic clock, and the newest such time that it received from the recipient.
      * So a packet that returns our own time was sent after it, however long the packet took. */
     uint64_t sent_ms, echo_ms;
@@ -128,17 +128,16 @@ struct wire_frame {
     uint64_t clock_ms; /* the group's clock as the sender has it */
     /* The next seven are further bits beside would_vote. */
     bool restored;                   /* its seed is a restored one (vsr/vsr_restore.c) */
-    bool clock_unsure;               /* clock_ms is a guess (vsr/vsr_clock.c) */
+    bool clock_unsure;               /* clock_ms is by the sender's wall clock (vsr/vsr_clock.c) */
     uint32_t commit_mark, head_mark; /* up to WIRE_MARK_MAX (vsr/vsr_loss.c); 0: none */
     bool differs;                    /* the recipient's committed log is no part of the sender's */
     bool found_loss;                 /* the sender's is no part of its cluster's */
     bool loss_told;                  /* the epoch has changed for the recipient's found_loss */
     uint64_t first_op;               /* of entries; wanted, in GET_STATE */
     /* These three are written only if they are not 0. */
-    uint64_t
-        clock_floor_ms; /* in a STATE or ROSTER with clock_unsure: the clock without the guess */
-    uint64_t unsynced;  /* the primary has not synced so many operations, up to the last entry */
-    uint64_t synced;    /* it has synced its log up to here */
+    uint64_t clock_floor_ms; /* in a STATE or ROSTER with clock_unsure: the group's clock */
+    uint64_t unsynced; /* the primary has not synced so many operations, up to the last entry */
+    uint64_t synced;   /* it has synced its log up to here */
     uint64_t stream, chunk; /* their numbers */
     uint64_t request;       /* refused; in a FORWARD the one before it that still waits, 0: none */
     uint64_t origin;        /* the id of a refused request's origin */

@@ -14,7 +14,7 @@
 #include "store/sessions/table.h"
 
 enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };
-enum { EARLY_DROP_SHARE = 32 /* more than cluster/vsr/vsr_clock.c takes off an idle time */ };
+enum { EARLY_DROP_SHARE = 32 /* more than a primary of 0.5.0 takes off an idle time */ };
 enum { FREE_ITEMS = 8192, FREE_BYTES = 16 << 20 };
 
 struct discarded {

@@ -15,9 +15,10 @@ static uint32_t count_messages(const struct store_channel *c)
 }
 
 /* Returns false if @list is full of newer channels. */
-static bool insert_channel(struct store_recent *list, const struct store_channel *c)
+static bool insert_channel(struct store_recent *list, const struct store_channel *c, int64_t lag_ms)
 {
     uint64_t time_ms = c->count == 0 ? c->active_ms : store_channel_at(c, c->count - 1)->time_ms;
+    time_ms += (uint64_t)lag_ms;
     uint32_t at = list->count;
     while (at > 0 && list->rows[at - 1].time_ms < time_ms)
         at--;
@@ -39,6 +40,7 @@ void store_recent_add(const struct store *s, uint32_t group, struct store_recent
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
+    int64_t lag_ms = store_lag_ms(s, group);
     uint64_t unseen = g->messages + g->values.map.count;
     struct dun_list_node *n = dun_list_last(&g->order);
     for (uint32_t visits = 0; n != NULL && unseen > 0 && visits < STORE_RECENT_VISITS_MAX;
@@ -47,7 +49,7 @@ void store_recent_add(const struct store *s, uint32_t group, struct store_recent
         struct dun_slice name = store_channel_name(c);
         bool listed =
             count_messages(c) > 0 && store_internal_channel(name) == NULL && !part_is_name(name);
-        if (listed && !insert_channel(list, c)) break;
+        if (listed && !insert_channel(list, c, lag_ms)) break;
         unseen -= c->count + c->valued;
     }
     if (unseen > 0) list->cut = true;

@@ -39,6 +39,10 @@
     /* A publish in a chain takes effect only after the earlier one, which its client may yet      \
      * retry. */                                                                                   \
     X(CHAIN_HALTS, chain_skips, "a publish overtakes a failed one that it follows")                \
+    /* A step of the wall clocks reaches the files, or a start would take it for downtime. */      \
+    X(LAG_IS_REWRITTEN, step_is_downtime, "an idle group's files miss a step of the wall clocks")  \
+    /* A trim's time may be of a clock that the next operation has set back. */                    \
+    X(OP_LOWERS_TRIM, trim_outlives_clock, "the time of the last trim ages a later message")       \
     X(ORIGIN_KEY, origin_by_slot, "origins share the slots of the request table")
 /* clang-format on */
 

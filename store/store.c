@@ -517,6 +517,7 @@ static void apply_decoded(struct store *s, struct store_group *g, uint64_t time_
     release_derived(s);
     g->op++;
     if (g->clock_ms < time_ms) g->clock_ms = time_ms;
+    if (RULE_IF(OP_LOWERS_TRIM, g->trimmed_ms > g->clock_ms)) g->trimmed_ms = g->clock_ms;
     store_idempotency_expire(&g->keys, g->clock_ms, EXPIRE_MAX);
     expire_values(g, EXPIRE_MAX);
     apply_once(s, g, op, body, out);
@@ -680,6 +681,18 @@ uint64_t store_group_epoch(const struct store *s, uint32_t group)
 uint64_t store_tree_head(const struct store *s, uint32_t group)
 {
     return tree_head(&s->groups[group]);
+}
+
+int64_t store_lag_ms(const struct store *s, uint32_t group)
+{
+    if (group >= s->replicated_count) return 0;
+    return atomic_load_explicit(&s->lags_ms[group], memory_order_relaxed);
+}
+
+void store_set_lag(struct store *s, uint32_t group, int64_t lag_ms)
+{
+    DUN_ASSERT(group < s->replicated_count);
+    atomic_store_explicit(&s->lags_ms[group], lag_ms, memory_order_relaxed);
 }
 
 uint64_t store_group_clock(const struct store *s, uint32_t group)

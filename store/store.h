@@ -229,6 +229,10 @@ bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, u
 uint64_t store_tree_head(const struct store *s, uint32_t group);
 /* Reader. Newest time_ms applied; 0 = none. */
 uint64_t store_group_clock(const struct store *s, uint32_t group);
+/* Any thread, without the guard. What to add to a time of the group's clock, such as a message's,
+ * to get the time of day. It is 0 for a feed. */
+int64_t store_lag_ms(const struct store *s, uint32_t group);
+void store_set_lag(struct store *s, uint32_t group, int64_t lag_ms);
 /* Reader. Changes whenever a snapshot or a reset takes the place of the group. */
 uint64_t store_group_generation(const struct store *s, uint32_t group);
 uint64_t store_digest(const struct store *s, uint32_t group);

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "cluster/rules.h"
 
 enum { TRIM_MS = 100, WARN_LAG_MS = 30000 };
 
@@ -28,15 +29,28 @@ void edge_client_destroy(struct edge_client *c)
 uint64_t edge_client_clock(const struct edge_client *c, uint32_t group)
 {
     DUN_ASSERT(group < c->host->group_count);
-    if (c->state.clock_ms == 0) return 0;
-    return c->state.clock_ms - c->clock_behind_ms[group] + (c->host->now_ms - c->state_ms);
+    if (c->clock_ms == 0) return 0;
+    return c->clock_ms - c->behind[group].clock_ms + (c->host->now_ms - c->state_ms);
+}
+
+uint64_t edge_client_time_ms(const struct edge_client *c)
+{
+    return c->time_ms == 0 ? 0 : c->time_ms + (c->host->now_ms - c->time_at_ms);
+}
+
+/* That message may have set the voter's clock back; see (1) of vsr/vsr_clock.c. */
+void edge_note_stamp(struct edge_client *c, uint32_t group, const struct store_msg *m)
+{
+    uint64_t clock_ms = edge_client_clock(c, group);
+    if (RULE_IF(EDGE_TAKES_STAMPS, clock_ms > m->time_ms + c->behind[group].stamp_ms))
+        c->behind[group].stamp_ms = clock_ms - m->time_ms;
 }
 
 static void trim_cache(struct edge_client *c)
 {
     uint64_t clocks_ms[DUN_GROUPS_MAX];
     for (uint32_t g = 0; g < c->host->group_count; g++)
-        clocks_ms[g] = edge_client_clock(c, g);
+        clocks_ms[g] = edge_client_clock(c, g) - c->behind[g].stamp_ms;
     store_cache_trim(c->host->store, clocks_ms);
 }
 
@@ -60,8 +74,7 @@ void edge_client_tick(struct edge_client *c)
 static dun_err take_state(struct edge_client *c, const struct edge_frame *f)
 {
     DUN_ASSERT(f->data.len <= sizeof c->state.lagging);
-    struct edge_state state = {.clock_ms = f->time_ms,
-                               .era_ms = f->era,
+    struct edge_state state = {.era_ms = f->era,
                                .keys_full = (f->flags & EDGE_FLAG_KEYS_FULL) != 0,
                                .state_full = (f->flags & EDGE_FLAG_STATE_FULL) != 0,
                                .changing = (f->flags & EDGE_FLAG_CHANGING) != 0,
@@ -73,7 +86,8 @@ static dun_err take_state(struct edge_client *c, const struct edge_frame *f)
     if ((f->flags & EDGE_FLAG_WATERMARKS) == 0) edge_watermark_end(c);
     c->state = state;
     c->state_ms = c->host->now_ms;
-    memset(c->clock_behind_ms, 0, c->host->group_count * sizeof *c->clock_behind_ms);
+    c->clock_ms = f->time_ms;
+    memset(c->behind, 0, c->host->group_count * sizeof *c->behind);
     return DUN_OK;
 }
 
@@ -82,8 +96,8 @@ static dun_err take_clocks(struct edge_client *c, const struct edge_frame *f)
     struct mp_reader r = mp_reader(f->data);
     for (uint32_t g = 0; g < c->host->group_count; g++) {
         uint64_t behind_ms = mp_read_uint(&r);
-        if (!mp_ok(&r) || behind_ms > c->state.clock_ms) return DUN_E_MALFORMED;
-        c->clock_behind_ms[g] = behind_ms;
+        if (!mp_ok(&r) || behind_ms > c->clock_ms) return DUN_E_MALFORMED;
+        c->behind[g].clock_ms = behind_ms;
     }
     return mp_at_end(&r) ? DUN_OK : DUN_E_MALFORMED;
 }
@@ -98,6 +112,8 @@ static void compare_clocks(struct edge_client *c, uint64_t voter_ms)
 
 static void take_load(struct edge_client *c, const struct edge_frame *f)
 {
+    c->time_ms = f->time_ms;
+    c->time_at_ms = c->host->now_ms;
     compare_clocks(c, f->time_ms);
     c->channels_lagging = f->count;
     c->cursor_bytes_max = f->bytes < EDGE_CURSORS_BYTES_MAX ? f->bytes : EDGE_CURSORS_BYTES_MAX;

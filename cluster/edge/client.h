@@ -35,7 +35,7 @@ struct edge_health {
     bool voter_unready; /* and says so */
     bool lags;          /* in most of its channels */
     bool from_other;    /* it has contact, and its voter is another peer */
-    int64_t skew_ms;    /* its voter's wall clock minus its own, as far as no delay explains it */
+    int64_t skew_ms; /* the voters' time minus its own wall clock, as far as no delay explains it */
     struct edge_state state; /* as last told */
 };
 
@@ -75,6 +75,7 @@ bool edge_client_change(struct edge_client *c, uint64_t request, const struct ch
 bool edge_client_is_ready(const struct edge_client *c);
 const struct edge_state *edge_client_state(const struct edge_client *c);
 uint64_t edge_client_clock(const struct edge_client *c, uint32_t group); /* now; 0: unknown */
+uint64_t edge_client_time_ms(const struct edge_client *c); /* the voters' time of day; 0: unknown */
 uint64_t edge_client_session(const struct edge_client *c); /* its number; 0: there is none */
 /* Bytes written in this session, and whether the voter has had so many. */
 uint64_t edge_client_written(const struct edge_client *c);

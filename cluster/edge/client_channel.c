@@ -306,6 +306,7 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
     struct store_msg *m = edge_frame_message(name_of(ch), f);
     if (f->op > ch->op) ch->op = f->op;
     note_use(c, ch);
+    edge_note_stamp(c, ch->cached->group, m);
     if (m->seq != 0) store_cache_append(c->host->store, ch->cached, m);
     c->host->ops->commit(c->host, ch->cached->group, f->op, m);
     if (ch->users == 0 && c->lag_ms > LINGER_LAG_MS) destroy(c, ch);

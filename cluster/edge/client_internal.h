@@ -99,7 +99,12 @@ struct edge_client {
     uint64_t ready_ms;       /* as alive_ms, of any voter that was ready; 0: never */
     uint64_t answered_ms;    /* when a ready voter last answered a probe */
     struct edge_state state;
-    uint64_t clock_behind_ms[DUN_GROUPS_MAX]; /* of each group, behind state.clock_ms */
+    uint64_t clock_ms; /* the highest among the voter's groups, at state_ms */
+    struct {
+        uint64_t clock_ms; /* behind that one */
+        uint64_t stamp_ms; /* a message since then was so far behind the group's clock */
+    } behind[DUN_GROUPS_MAX];
+    uint64_t time_ms, time_at_ms; /* the voters' time of day, and when we were told it */
     uint64_t state_ms, trim_ms;
     uint64_t moves, reads, casts_dropped;
     struct dun_log_throttle warned, warned_lag;
@@ -155,6 +160,8 @@ void edge_watermark_end(struct edge_client *c);    /* no voter sends any */
 void edge_cookies_add(struct edge_cookies *list, uint64_t cookie);
 struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id);
 struct edge_channel *edge_channel_named(const struct edge_client *c, struct dun_slice name);
+/* @m goes into the cache, and the last STATE may be from before it. */
+void edge_note_stamp(struct edge_client *c, uint32_t group, const struct store_msg *m);
 struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge_frame *f);
 /* A POSITION, GONE, MISSED, LAG or MESSAGE. Errors: DUN_E_MALFORMED. */
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;

@@ -377,6 +377,7 @@ static void take_page(struct edge_client *c, struct edge_question *q, const stru
     if (ch != NULL && ch->cached->log->epoch == f->epoch) {
         store_cache_moved(c->host->store, ch->cached, q->page.position.moved_seq);
         store_cache_gone(c->host->store, ch->cached, f->floor, evicted);
+        if (q->page.count != 0) edge_note_stamp(c, ch->cached->group, q->page.msgs[0]);
         store_cache_extend(c->host->store, ch->cached, q->page.msgs, q->page.count);
     } else if (ch != NULL && f->epoch != 0 && f->epoch == q->range.epoch) {
         store_cache_other_log(c->host->store, ch->cached, f->epoch, f->seq);

@@ -79,7 +79,7 @@ enum edge_frame_type {
     EDGE_F_CLOCKS, /* follows a STATE if the groups' clocks differ */
     EDGE_F_PART,   /* both ways: the next bytes of a large frame in the lane `id` */
     EDGE_F_MISSED, /* down: messages without a seq are lost to the cursor, up to `op` */
-    EDGE_F_LOAD,   /* down: `count` channels lag, all may cost `bytes`; `time_ms`: wall clock */
+    EDGE_F_LOAD,   /* down: `count` channels lag, all may cost `bytes`; `time_ms`: time of day */
     /* The next two go down. */
     EDGE_F_WATERMARK, /* the tree with the root `channel` has the watermark `seq` in `epoch` */
     EDGE_F_LAG, /* the next watermarks exclude the cursor; with EDGE_FLAG_DONE they cover it again */

@@ -42,7 +42,6 @@ struct edge_peer {
 
 /* What a voter reports to its edges with each heartbeat. */
 struct edge_state {
-    uint64_t clock_ms;          /* the highest clock among the voter's groups */
     uint64_t era_ms;            /* when the present era began, in ms since 1970 */
     bool keys_full, state_full; /* see store_keys_full() and store_state_full() */
     /* `heard` counts the voters that the sender is in contact with. struct change_status explains
@@ -125,6 +124,7 @@ struct edge_host_ops {
     uint64_t (*applied)(const struct edge_host *h, uint32_t group);
     /* Returns the clock of @group, or 0 if the group has no clock yet. */
     uint64_t (*clock)(const struct edge_host *h, uint32_t group);
+    uint64_t (*time)(const struct edge_host *h); /* the time of day by the voters' wall clocks */
 };
 
 #endif

@@ -12,7 +12,6 @@
 enum {
     SILENT_MS = 10000, /* then an edge's cursors go; it can open them again */
     BARRIER_AGAIN_MS = 1000,
-    CLOCKS_APART_MS = 500,    /* a smaller difference is not worth a number for each group */
     REFUSALS_SLACK = 1 << 20, /* refusals cannot wait, so they get this much beyond the window */
     /* When the queues of bus messages hold CASTS_BYTES_MAX together, only short ones may grow. */
     CASTS_BYTES_MAX = 64 << 20,
@@ -153,21 +152,6 @@ void edge_server_destroy(struct edge_server *s)
     dun_free(s);
 }
 
-/* Groups follow the wall clocks of their primaries, so they differ as much as those do. */
-static void encode_clocks(struct edge_server *s)
-{
-    bool apart = false;
-    s->clocks.len = 0;
-    for (uint32_t g = 0; g < s->host->group_count; g++) {
-        uint64_t clock_ms = s->host->ops->clock(s->host, g);
-        DUN_ASSERT(clock_ms <= s->state.clock_ms);
-        uint64_t behind_ms = clock_ms == 0 ? 0 : s->state.clock_ms - clock_ms;
-        apart |= behind_ms >= CLOCKS_APART_MS;
-        mp_write_uint(&s->clocks, behind_ms);
-    }
-    if (!RULE_IF(EDGE_KNOWS_CLOCKS, apart)) s->clocks.len = 0;
-}
-
 void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_exist,
                      const struct edge_state *state)
 {
@@ -178,10 +162,8 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
     s->edges_exist = edges_exist;
     s->had_edges |= edges_exist;
     s->state = *state;
-    s->state_ms = s->host->now_ms;
     s->names.len = 0;
     voter_names_write(&s->names, &state->names);
-    if (open) encode_clocks(s);
     if (open && !news) return;
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
         if (open) {

@@ -212,9 +212,8 @@ struct edge_server {
     uint64_t work_credit;
     uint64_t work_max; /* the value of edge_host.work at which the present flush stops sending */
     struct edge_state state;
-    uint64_t state_ms;
     struct dun_buf names;  /* those of the state, encoded */
-    struct dun_buf clocks; /* the data of an EDGE_F_CLOCKS; empty while the clocks agree */
+    struct dun_buf clocks; /* the data of the last EDGE_F_CLOCKS */
     bool open, ready, edges_exist, had_edges;
     uint64_t cursor_count, cursor_bytes; /* of the sessions that have not ended */
     uint64_t cast_bytes, casts_dropped;

@@ -10,6 +10,7 @@ enum {
     CURSOR_POOL_MIN = 1 << 20, /* and at least this */
     TURN_BYTES = 16, /* a turn counts as this much more than it writes, which may be nothing */
     BYTES_PER_WORK = 1024,
+    CLOCKS_APART_MS = 500, /* a smaller difference is not worth a number for each group */
 };
 
 /* ---- packets and heartbeats ---- */
@@ -62,14 +63,31 @@ static uint64_t cursor_budget(const struct edge_session *e)
     return bytes < EDGE_CURSORS_BYTES_MAX && !e->self ? bytes : EDGE_CURSORS_BYTES_MAX;
 }
 
+/* Returns the highest of the groups' clocks, and leaves in s->clocks how far each is behind it. They are
+ * read anew for each STATE, so that they hold for all messages that the edge has got before it. */
+static uint64_t read_clocks(struct edge_server *s)
+{
+    uint64_t clocks_ms[DUN_GROUPS_MAX], highest_ms = 0, lowest_ms = UINT64_MAX;
+    for (uint32_t g = 0; g < s->host->group_count; g++) {
+        uint64_t ms = clocks_ms[g] = s->host->ops->clock(s->host, g);
+        if (ms > highest_ms) highest_ms = ms;
+        if (ms != 0 && ms < lowest_ms) lowest_ms = ms;
+    }
+    s->clocks.len = 0;
+    bool apart = highest_ms != 0 && highest_ms - lowest_ms >= CLOCKS_APART_MS;
+    for (uint32_t g = 0; RULE_IF(EDGE_KNOWS_CLOCKS, apart) && g < s->host->group_count; g++)
+        mp_write_uint(&s->clocks, clocks_ms[g] == 0 ? 0 : highest_ms - clocks_ms[g]);
+    return highest_ms;
+}
+
 void edge_session_write_state(struct edge_session *e)
 {
-    const struct edge_server *s = e->server;
+    struct edge_server *s = e->server;
     size_t len = sizeof s->state.lagging;
     while (len > 0 && s->state.lagging[len - 1] == 0)
         len--;
     struct edge_frame f = {.type = EDGE_F_STATE,
-                           .time_ms = s->state.clock_ms + (s->host->now_ms - s->state_ms),
+                           .time_ms = read_clocks(s),
                            .era = s->state.era_ms,
                            .count = s->state.groups_done,
                            .heard = s->state.heard,
@@ -89,7 +107,7 @@ void edge_session_write_state(struct edge_session *e)
     f = (struct edge_frame){.type = EDGE_F_LOAD,
                             .count = e->lag_count,
                             .bytes = cursor_budget(e),
-                            .time_ms = s->host->wall_ms};
+                            .time_ms = s->host->ops->time(s->host)};
     edge_session_write(e, &f);
     edge_session_write_progress(e);
 }

@@ -52,6 +52,7 @@ static void reset_peer(struct peers *peers, uint32_t slot)
 void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot)
 {
     peers->shared->boots[slot] = boot;
+    peers->shared->walls.known &= ~replica_bit(slot);
     peers->contacts[slot].order = 0;
     peers->shared->replicas.ids[slot] = (struct dun_id){0, 0};
     reset_peer(peers, slot);
@@ -385,6 +386,9 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     flow_took(flow, shared->now_ms, h->taken_bytes);
     shared->echo_ms = h->echo_ms <= shared->now_ms ? h->echo_ms : 0;
     if (shared->echo_ms > p->echo_ms) p->echo_ms = shared->echo_ms;
+    shared->sent_wall_ms = h->wall_ms;
+    if (shared->echo_ms != 0)
+        walls_note(&shared->walls, from, h->wall_ms, shared->echo_ms, shared->now_ms);
     compare_clocks(peers, p, h->wall_ms);
     contact_refresh(peers);
 }

@@ -14,7 +14,7 @@ static struct route_state primary_state(void *ctx, uint32_t group)
     const struct vsr *v = admit->groups->at[group];
     bool normal = vsr_status(v) == VSR_NORMAL, majority = admit->peers->hears_majority;
     return (struct route_state){.view = vsr_view(v),
-                                .clock_ms = vsr_clock_settled(v),
+                                .clock_ms = vsr_clock(v),
                                 .accepts = majority && identity_allows_reads(admit->identity),
                                 .keys_full = store_keys_full(admit->shared->store),
                                 .state_full = store_state_full(admit->shared->store),

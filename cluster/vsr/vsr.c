@@ -187,9 +187,7 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->works = vsr_works(v);
     f->lineage = v->lineage;
     f->chosen = v->chosen;
-    f->clock_ms = vsr_clock_guess(v);
-    f->clock_unsure = v->clock_unsure || !vsr_has_memory(v);
-    f->clock_floor_ms = v->clock_unsure ? vsr_clock(v) : 0;
+    vsr_clock_write(v, f);
     f->commit_mark = vsr_loss_mark(v, f->commit);
     f->head_mark = vsr_loss_mark(v, f->head);
     f->found_loss = v->loss != VSR_LOSS_NONE;
@@ -435,9 +433,7 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->works = f->works;
     p->seed = f->seed;
     p->restored = f->restored;
-    p->clock_ms = f->clock_ms;
-    p->clock_floor_ms = f->clock_floor_ms;
-    p->clock_unsure = f->clock_unsure;
+    p->clock = vsr_clock_read(v, f);
     p->found_loss = f->found_loss;
     p->head_mark = f->head_mark;
 }
@@ -469,7 +465,6 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     take_summary(v, p, f);
     if (f->type == WIRE_ROSTER) p->named = roster_has(&f->roster, v->shared->replicas.names[from]);
     if (p->status == VSR_RECOVERING) v->shared->recovering_ms[from] = v->shared->now_ms;
-    if (vsr_is_primary(v)) vsr_clock_settle(v);
     if (vsr_loss_heard(v, from, f)) {
         vsr_era_answer_loss(v, p);
         return DUN_OK;
@@ -486,9 +481,9 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     if (vsr_copying(v)) return DUN_OK;
     int order = vsr_view_cmp(p->view, v->view);
     bool leads = p->status == VSR_NORMAL && vsr_primary_of(v, p->view) == from;
-    if (leads && order >= 0) vsr_clock_heard(v, f);
+    if (leads && order >= 0) vsr_clock_follow(v, p);
     /* While our clock lacks the downtime, we may still hold messages that have expired. */
-    if (leads && order == 0 && v->status == VSR_NORMAL && v->shared->majority && !v->clock_unsure) {
+    if (leads && order == 0 && v->status == VSR_NORMAL && v->shared->majority && !v->clock.unsure) {
         /* A primary that was cut off does not know that the others have gone on without it. */
         uint64_t led = led_ms(v);
         mark(v, p->head, led < p->echo_ms ? led : p->echo_ms);

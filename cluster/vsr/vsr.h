@@ -38,6 +38,7 @@
 #include "cluster/replicas.h"
 #include "cluster/roster.h"
 #include "cluster/vsr/gather.h"
+#include "cluster/vsr/walls.h"
 #include "cluster/wire.h"
 #include "store/journal/journal.h"
 #include "store/store.h"
@@ -85,6 +86,7 @@ struct vsr_shared {
     uint64_t awaited;         /* slots that others hear, and that we have had no time to meet */
     uint64_t others_draining; /* slots whose last packet said that they are stopping */
     uint64_t now_ms, wall_ms;
+    struct walls walls; /* ours too */
     struct pauses pauses;
     uint64_t boots[REPLICA_SLOTS]; /* newest known of each replica, and our own */
     bool fresh[REPLICA_SLOTS];     /* we received a packet of that boot lately */
@@ -96,8 +98,9 @@ struct vsr_shared {
     bool contact;           /* a majority hears us, and we hear it */
     uint64_t round_trip_ms; /* the worst lately, to any usable voter */
     /* Of the packet being read: */
-    uint64_t echo_ms; /* it was sent after this time by our clock; 0: nothing known */
-    bool majority;    /* its sender is in contact with a majority */
+    uint64_t echo_ms;      /* it was sent after this time by our clock; 0: nothing known */
+    uint64_t sent_wall_ms; /* by the wall clock of its sender */
+    bool majority;         /* its sender is in contact with a majority */
     bool draining;
     bool together;         /* one voter should lead all groups; see (4) of vsr_handover.c */
     uint32_t max_inflight; /* operations of a group that are prepared and not yet committed */
@@ -244,9 +247,7 @@ uint64_t vsr_era_began_ms(const struct vsr *v);
 /* The group's clock. It goes at the pace of monotonic clocks, whatever any wall clock does, so ages
  * measured by it are true on every peer and across failovers. */
 uint64_t vsr_clock(const struct vsr *v);
-/* The time by which to date a request. It leaves out a lead of the first primary's wall clock that the
- * group may yet lose, because a request from the future keeps its origin in the store's table. */
-uint64_t vsr_clock_settled(const struct vsr *v);
+struct walls_span vsr_walls(const struct vsr *v); /* of its voters */
 /* Does our log hold everything that was committed until a moment ago? A backup knows it from a live
  * primary, and the primary from a quorum. If not, *@since_ms is when it last did. */
 bool vsr_current(const struct vsr *v, uint64_t *since_ms);

@@ -141,7 +141,7 @@ void vsr_disk_note(struct vsr *v)
         gather_appended(&v->shared->gather, source_of(v, e->op));
     }
     journal_commit(j, v->group, v->commit, vsr_clock(v));
-    journal_set_downtime(j, v->group, v->down_ms);
+    journal_set_lag(j, v->group, vsr_clock_lag(v));
     v->log.cut_to = UINT64_MAX;
     if (!state_is_noted(v)) note_state(v);
 }
@@ -246,20 +246,16 @@ dun_err vsr_disk_load(struct vsr *v)
     }
     vsr_log_reset(&v->log, found.first - 1);
     v->log.before_ms = found.before_ms;
-    v->clock_ms = found.clock_ms;
-    vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
     for (uint64_t op = found.first; op <= found.head; op++) {
         struct journal_entry e = journal_entry(j, v->group, op);
         vsr_log_append(&v->log, e.time_ms, dun_blob_ref(e.op));
-        /* The clock on file may date from before this entry, when it was provisional. */
-        if (op > found.commit && op > 1) vsr_clock_taken(v, op - 1, e.time_ms);
-        vsr_clock_entry(v, e.time_ms);
     }
     v->log.cut_to = UINT64_MAX;
     v->commit = found.commit;
-    v->clock_unsure = v->clock_ms != 0;
-    uint64_t guess_ms = found.clock_ms + found.down_ms;
-    v->down_ms = guess_ms > v->clock_ms ? guess_ms - v->clock_ms : 0;
+    /* The reading in the files may be from before the uncommitted entries. */
+    uint64_t clock_ms =
+        found.head > found.commit ? vsr_log_at(&v->log, found.head)->time_ms : found.clock_ms;
+    v->clock = (struct vsr_clock){.ms = clock_ms, .lag_ms = found.lag_ms, .unsure = clock_ms != 0};
     enter_kept(v, &s);
     if (s.loss && !found.restored) v->loss = VSR_LOSS_FOUND;
     note_state(v);
@@ -268,7 +264,7 @@ dun_err vsr_disk_load(struct vsr *v)
 
 void vsr_disk_begin(struct vsr *v)
 {
-    v->clock_at_ms = v->entered_ms = v->era_ms = v->shared->now_ms;
+    v->clock.at_ms = v->entered_ms = v->era_ms = v->shared->now_ms;
     if (v->loss != VSR_LOSS_NONE) v->shared->loss_ms = v->shared->now_ms;
 }
 

@@ -28,13 +28,13 @@ void vsr_found(struct vsr *v, const struct roster *members)
     store_op_encode(&op, &b);
     vsr_log_append(&v->log, vsr_era_ms(first.era), dun_blob_copy(b.data, b.len));
     dun_buf_deinit(&b);
-    vsr_clock_entry(v, vsr_era_ms(first.era));
+    vsr_clock_entry(v, vsr_era_ms(first.era), false);
     v->view = first;
     v->lineage = (struct wire_lineage){0, 0};
     vsr_config_enter(v, members, first, (struct vsr_view){0, 0});
     vsr_commit_to(v, v->log.head);
     if (!vsr_is_primary(v)) return;
     vsr_view_lead(v);
-    /* The founder's wall clock may not have been set. */
-    if (shared->wall_ms > vsr_clock(v)) vsr_clock_follow(v, shared->wall_ms);
+    /* No message ages by this step, which spares the clock a lag of the founding's length. */
+    vsr_clock_take(v, (struct vsr_reading){.ms = vsr_walls(v).reached_ms});
 }

@@ -41,16 +41,29 @@ enum {
     VSR_FOUNDERS_MS = 1000,  /* the first primaries have so long to learn of the founding */
 };
 
+/* What a peer has said of its group's clock; see vsr_clock.c. */
+struct vsr_reading {
+    uint64_t ms;
+    int64_t lag_ms; /* only with `unsure`; may be JOURNAL_LAG_UNKNOWN */
+    bool unsure;
+};
+
+struct vsr_clock {
+    uint64_t ms, at_ms; /* it showed `ms` when the monotonic clock showed `at_ms` */
+    int64_t lag_ms;     /* behind the wall clocks, as the files are to have it */
+    uint64_t waits_ms;  /* since when a view change waits for more wall clocks; 0: it has not */
+    bool unsure;        /* it may lack the time in which all voters were down */
+};
+
 /* The last STATE of a replica under its newest boot, and what it acknowledged. */
 struct vsr_peer {
     bool valid;
-    bool would_vote, works, seed, restored, clock_unsure, found_loss; /* as in wire_frame */
+    bool would_vote, works, seed, restored, found_loss; /* as in wire_frame */
     /* See vsr_loss.c. */
     bool differs;  /* its log is no part of ours, so it gets none of ours */
     bool excluded; /* and ours is the one that counts, so it has no vote */
     uint32_t head_mark;
-    uint64_t clock_floor_ms; /* as in wire_frame */
-    bool named;              /* among the members of its log_view, by its last ROSTER */
+    bool named; /* among the members of its log_view, by its last ROSTER */
     enum vsr_status status;
     uint64_t ack;   /* primary: it acknowledged everything up to here in this view; 0 = nothing */
     uint64_t floor; /* primary: commit when the view started; flow control before the first ack */
@@ -63,7 +76,7 @@ struct vsr_peer {
     uint64_t progress_ms;
     struct vsr_view view, log_view, start_view;
     uint64_t head, commit, start_op;
-    uint64_t clock_ms;
+    struct vsr_reading clock;
     uint64_t early_op; /* of a GET_STATE that came before its first STATE; 0: none */
     struct vsr_view early_view;
     uint64_t epoch_op;           /* primary: the EPOCH that answers its found_loss; 0: none */
@@ -88,8 +101,8 @@ struct vsr_fetch {
     struct vsr_view view, log_view; /* of @peer; an answer with others ends the fetch */
     uint64_t target;                /* head to reach */
     struct vsr_log stage;           /* what was fetched so far; it follows the part we keep */
-    uint64_t source_commit, source_clock_ms;
-    bool source_clock_unsure;
+    uint64_t source_commit;
+    struct vsr_reading source_clock;
     bool snapshot;       /* the group's stream has ended; the stage goes on from snap_op */
     uint64_t asked_head; /* of our log, when we last asked */
     uint64_t snap_op;
@@ -164,13 +177,7 @@ struct vsr {
     struct vsr_view log_view;   /* last view entered; {0,0}: no state */
     struct vsr_view start_view; /* log_view of the log that `view` started from, */
     uint64_t start_op;          /* and its head; 0,0 when not known */
-    /* The group's clock (vsr_clock.c): clock_ms when ours showed clock_at_ms. */
-    uint64_t clock_ms, clock_at_ms, clock_slew_ms;
-    uint64_t clock_began_at_ms;      /* ours, when we first had one of the group */
-    bool clock_unsure;               /* it may lack the time in which the cluster was down, */
-    uint64_t down_ms;                /* which is this long by our wall clock */
-    uint64_t entry_ms;               /* time of the newest entry */
-    struct vsr_view chosen_log_view; /* of the log with which we last began to lead */
+    struct vsr_clock clock;
     struct vsr_fetch fetch;
     struct roster roster;
     struct wire_lineage lineage; /* of log_view.era */
@@ -388,17 +395,17 @@ void vsr_normal_tick(struct vsr *v);
 dun_err vsr_entries_valid(struct vsr_decoded *decoded, const struct wire_frame *f) DUN_MUST_USE;
 
 /* vsr_clock.c */
-void vsr_clock_entry(struct vsr *v, uint64_t time_ms); /* an entry of @time_ms is in our log */
-/* Our log up to @after_op has been continued with another peer's entry or snapshot, of @time_ms. */
-void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms);
-void vsr_clock_follow(struct vsr *v, uint64_t time_ms); /* the primary's clock shows @time_ms */
-uint64_t vsr_clock_guess(const struct vsr *v);          /* with the downtime that we believe in */
-void vsr_clock_heard(struct vsr *v, const struct wire_frame *f); /* a STATE of the primary */
-void vsr_clock_before_copy(struct vsr *v); /* our log is about to take what a fetch has brought */
-void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure); /* with a peer's log */
-void vsr_clock_settle(struct vsr *v); /* primary: adds the downtime, if enough peers have said it */
+/* Our log now ends with another peer's entry or snapshot. @unsure: that peer's clock is. */
+void vsr_clock_entry(struct vsr *v, uint64_t time_ms, bool unsure);
+void vsr_clock_take(struct vsr *v, struct vsr_reading r);             /* @r holds for our log */
+void vsr_clock_follow(struct vsr *v, const struct vsr_peer *primary); /* at its STATE */
+void vsr_clock_compare(struct vsr *v); /* takes the last reading of each peer, if it holds */
+void vsr_clock_write(const struct vsr *v, struct wire_frame *f);
+struct vsr_reading vsr_clock_read(const struct vsr *v, const struct wire_frame *f);
+int64_t vsr_clock_lag(struct vsr *v);    /* brings clock.lag_ms up to date, and returns it */
+bool vsr_clock_waits(struct vsr *v);     /* should a view change wait for more wall clocks? */
+void vsr_clock_settle(struct vsr *v);    /* we begin to lead: adds the downtime */
 uint64_t vsr_clock_stamp(struct vsr *v); /* primary: time of a new entry */
-void vsr_clock_tick(struct vsr *v);      /* at the primary */
 
 /* vsr_view_change.c */
 void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why);

@@ -141,7 +141,7 @@ dun_err vsr_recv_prepare(struct vsr *v, uint32_t from, const struct wire_frame *
         /* A large message is applied from the log, with which it may then share its bytes. */
         if (i == decoded->count && i < VSR_DECODED_MAX && w->op.len <= DUN_BLOB_PACKED_MAX)
             decoded->count++;
-        vsr_clock_taken(v, v->log.head - 1, w->time_ms);
+        vsr_clock_entry(v, w->time_ms, false);
     }
     v->ack_due |= vsr_held(v) == v->log.head; /* else after the sync */
     vsr_backup_commit(v, f->commit);
@@ -267,7 +267,6 @@ void vsr_normal_tick(struct vsr *v)
     if (shared->now_ms - v->entered_ms > VSR_HANDOVER_FORGET_MS)
         v->handover_wait_ms = VSR_HANDOVER_WAIT_MS;
     if (primary == shared->replicas.self) {
-        vsr_clock_tick(v);
         primary_resend(v);
         vsr_handover_tick(v);
         return;

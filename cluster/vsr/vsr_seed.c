@@ -29,8 +29,9 @@ static void drop_seed(struct vsr *v)
     v->lineage = (struct wire_lineage){0, 0};
     v->offer = (struct vsr_offer){0};
     v->foreign = (struct vsr_foreign){0};
-    v->commit = v->decided = v->clock_ms = v->entry_ms = v->down_ms = 0;
-    v->seed = v->clock_unsure = false;
+    v->commit = v->decided = 0;
+    v->clock = (struct vsr_clock){};
+    v->seed = false;
     vsr_log_reset(&v->log, 0);
     vsr_members_set(v, &(struct roster){0});
     vsr_enter(v, VSR_RECOVERING);

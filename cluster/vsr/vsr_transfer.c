@@ -255,8 +255,9 @@ static bool answers(struct vsr *v, uint32_t from, const struct wire_frame *f)
         return false;
     }
     t->source_commit = f->commit;
-    t->source_clock_ms = f->clock_ms;
-    t->source_clock_unsure = f->clock_unsure;
+    /* Only a STATE has all of an unsure reading. */
+    bool by_state = f->clock_unsure && v->peers[from].clock.unsure;
+    t->source_clock = by_state ? v->peers[from].clock : vsr_clock_read(v, f);
     return true;
 }
 
@@ -267,7 +268,7 @@ static void take_snapshot(struct vsr *v)
     vsr_snapshots_drop(v);
     vsr_stream_install(v);
     DUN_ASSERT(t->snap_op >= v->commit);
-    vsr_clock_taken(v, v->commit, store_group_clock(v->shared->store, v->group));
+    vsr_clock_entry(v, store_group_clock(v->shared->store, v->group), t->source_clock.unsure);
     v->commit = v->decided = t->snap_op;
     vsr_log_reset(&v->log, t->snap_op);
     v->log.before_ms = store_group_clock(v->shared->store, v->group);
@@ -283,8 +284,10 @@ static void take_entries(struct vsr *v)
     for (uint64_t op = v->log.head + 1; op <= t->stage.head; op++) {
         const struct vsr_entry *e = vsr_log_at(&t->stage, op);
         vsr_log_append(&v->log, e->time_ms, dun_blob_ref(e->op));
-        vsr_clock_taken(v, op - 1, e->time_ms);
+        vsr_clock_entry(v, e->time_ms, t->source_clock.unsure);
     }
+    /* The last entry may be hours old, and no STATE of the primary may have reached us. */
+    vsr_clock_take(v, t->source_clock);
 }
 
 static void finish(struct vsr *v)
@@ -298,12 +301,9 @@ static void finish(struct vsr *v)
         vsr_loss_found(v, t->peer);
         return;
     }
-    vsr_clock_before_copy(v);
     if (installs) take_snapshot(v);
     take_entries(v);
     vsr_stream_in_drop(v);
-    /* The last entry may be hours old, and no STATE of the primary may have reached us. */
-    vsr_clock_copied(v, t->source_clock_ms, t->source_clock_unsure);
     enum vsr_fetch_kind kind = t->kind;
     struct vsr_view view = t->view, log_view = t->log_view;
     uint64_t source_commit = t->source_commit;

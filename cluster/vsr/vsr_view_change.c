@@ -94,7 +94,8 @@ void vsr_votes_count(struct vsr *v)
     v->votes = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (is_vote(v, i) && has_log(v, &v->peers[i])) v->votes |= replica_bit(i);
-    if (1 + replica_count(v->votes) >= rules_vote_quorum(v->roster.quorum)) vsr_view_choose_log(v);
+    if (1 + replica_count(v->votes) >= rules_vote_quorum(v->roster.quorum) && !vsr_clock_waits(v))
+        vsr_view_choose_log(v);
 }
 
 void vsr_view_choose_log(struct vsr *v)
@@ -183,7 +184,7 @@ void vsr_view_lead(struct vsr *v)
 void vsr_view_start(struct vsr *v)
 {
     DUN_ASSERT(v->status != VSR_NORMAL);
-    v->chosen_log_view = v->log_view;
+    vsr_clock_compare(v); /* while log_view still says which log we have */
     if (vsr_promised(v)) {
         vsr_era_start(v);
         return;
@@ -232,9 +233,7 @@ void vsr_view_join(struct vsr *v, uint32_t from)
         ours = v->commit;
     /* A log that began in another view may differ from ours. @from compares them before it answers. */
     if (ours == p->start_op && vsr_view_cmp(p->start_view, v->log_view) == 0) {
-        bool cuts = ours < v->log.head;
         vsr_log_truncate(&v->log, ours);
-        if (cuts) vsr_clock_copied(v, p->clock_ms, p->clock_unsure);
         vsr_view_enter(v, v->view, p->start_view, p->start_op);
         vsr_backup_commit(v, p->commit);
         return;
@@ -259,8 +258,9 @@ void vsr_view_tick(struct vsr *v)
         vsr_view_join(v, p);
         return;
     }
-    if (!vsr_era_has_quorum(v)) return;                  /* only a new era helps */
-    if (!vsr_settled(v)) v->entered_ms = shared->now_ms; /* our vote has not left yet */
+    if (!vsr_era_has_quorum(v)) return; /* only a new era helps */
+    /* Our vote has not left yet, or the next primary would wait too. */
+    if (!vsr_settled(v) || vsr_clock_waits(v)) v->entered_ms = shared->now_ms;
     uint64_t waited_ms = vsr_waited_ms(shared, v->entered_ms);
     bool hopeless = p != shared->replicas.self && !vsr_handover_trusts(v, p) && waited_ms > 50;
     /* The votes and then the new view are synced, each perhaps behind another batch. No other view

@@ -88,7 +88,7 @@ struct journal_found journal_found(const struct journal *j, uint32_t group)
                                   .head = g->tail.head,
                                   .before_ms = g->before_ms,
                                   .clock_ms = g->clock_ms,
-                                  .down_ms = g->down_ms};
+                                  .lag_ms = g->lag_ms};
 }
 
 struct journal_entry journal_entry(const struct journal *j, uint32_t group, uint64_t op)
@@ -317,9 +317,18 @@ void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t
     journal_trim(j, group);
 }
 
-void journal_set_downtime(struct journal *j, uint32_t group, uint64_t down_ms)
+bool journal_lag_has_moved(const struct journal_group *g)
 {
-    j->groups[group].down_ms = down_ms;
+    enum { JITTER_MS = 500 }; /* that the delays of packets may cause */
+    uint64_t shifted_ms = (uint64_t)g->lag_ms - (uint64_t)g->logged_lag_ms + JITTER_MS;
+    return RULE_IF(LAG_IS_REWRITTEN, g->commit != 0 && shifted_ms > 2 * JITTER_MS);
+}
+
+void journal_set_lag(struct journal *j, uint32_t group, int64_t lag_ms)
+{
+    struct journal_group *g = journal_touch(j, group);
+    g->lag_ms = lag_ms;
+    j->commit_due |= journal_lag_has_moved(g);
 }
 
 void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state)

@@ -132,7 +132,7 @@ struct journal_found {
     uint64_t first, commit, head; /* journal_entry() has first to head */
     uint64_t before_ms;           /* the time of the operation before first; 0: there is none */
     uint64_t clock_ms;            /* when it was last written; messages are trimmed by this */
-    uint64_t down_ms;             /* the time since then, by this peer's wall clock */
+    int64_t lag_ms;               /* see journal_set_lag() */
 };
 struct journal_found journal_found(const struct journal *j, uint32_t group);
 struct journal_entry journal_entry(const struct journal *j, uint32_t group, uint64_t op);
@@ -145,8 +145,9 @@ void journal_append(struct journal *j, uint32_t group, struct journal_entry e);
 void journal_truncate(struct journal *j, uint32_t group, uint64_t head);
 /* The store has applied up to @commit. */
 void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t clock_ms);
-/* So much may have to be added to that clock, which the next start must know. */
-void journal_set_downtime(struct journal *j, uint32_t group, uint64_t down_ms);
+/* That clock is so far behind the time of day. From this, the next start finds the downtime. */
+static constexpr int64_t JOURNAL_LAG_UNKNOWN = INT64_MIN;
+void journal_set_lag(struct journal *j, uint32_t group, int64_t lag_ms);
 /* Views, votes and members, which only replication understands. */
 void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state);
 /* Does the group hold a message of the application, committed or not? */

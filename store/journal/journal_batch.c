@@ -44,31 +44,24 @@ static void write_numbers(struct journal *j, struct dun_buf *b, enum journal_rec
     journal_record_end(b, start, JOURNAL_FORMAT, &j->chain);
 }
 
-static void write_commit(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
+static void write_commit(struct journal *j, uint32_t group, struct dun_buf *b)
 {
-    enum { SET_BACK_MS = 1000 };
     struct journal_group *g = &j->groups[group];
     uint64_t messages = j->config.store->groups[group].messages;
-    /* A first primary's clock may be withdrawn (vsr_clock.c), and must not return with these files. */
-    bool is_set_back = g->commit == 1 && g->clock_ms + SET_BACK_MS < g->logged_clock_ms;
-    if (g->base_due || g->logged_commit != g->commit || is_set_back) {
-        g->logged_wall_ms = wall_ms > g->down_ms ? wall_ms - g->down_ms : 0;
-    } else if ((j->stopping || messages != g->logged_messages) && g->logged_clock_ms != 0 &&
-               g->clock_ms > g->logged_clock_ms) {
-        /* Only the clock is new, and it keeps expired messages from returning. If the wall clock has
-         * been set back, its reading would later count as downtime, so both advance alike. */
-        g->logged_wall_ms += g->clock_ms - g->logged_clock_ms;
-    } else {
+    /* A later clock keeps expired messages from returning. */
+    bool has_aged = (j->stopping || messages != g->logged_messages) && g->logged_clock_ms != 0 &&
+                    g->clock_ms > g->logged_clock_ms;
+    if (!g->base_due && g->logged_commit == g->commit && !has_aged && !journal_lag_has_moved(g))
         return;
-    }
-    write_numbers(j, b, JOURNAL_COMMIT,
-                  (uint64_t[]){group, g->commit, g->clock_ms, g->logged_wall_ms});
+    uint64_t wall_ms = g->lag_ms == JOURNAL_LAG_UNKNOWN ? 0 : g->clock_ms + (uint64_t)g->lag_ms;
+    write_numbers(j, b, JOURNAL_COMMIT, (uint64_t[]){group, g->commit, g->clock_ms, wall_ms});
+    g->logged_lag_ms = g->lag_ms;
     g->logged_commit = g->commit;
     g->logged_clock_ms = g->clock_ms;
     g->logged_messages = messages;
 }
 
-static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
+static void write_group(struct journal *j, uint32_t group, struct dun_buf *b)
 {
     struct journal_group *g = &j->groups[group];
     const struct journal_snapshot *s = &g->snapshot;
@@ -76,7 +69,7 @@ static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, ui
         write_numbers(j, b, JOURNAL_BASE, (uint64_t[]){group, s->number, s->op, s->checksum});
         g->base_segment = journal_last_segment(j);
     }
-    if (!RULE(COMMIT_FOLLOWS_LOG)) write_commit(j, group, b, wall_ms);
+    if (!RULE(COMMIT_FOLLOWS_LOG)) write_commit(j, group, b);
     if (g->cut_due || g->logged_head < g->tail.head) write_ops(j, group, b);
     if (g->state_due) {
         size_t start = journal_record_begin(b, JOURNAL_STATE);
@@ -85,7 +78,7 @@ static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, ui
         journal_cluster_write(b, j->cluster);
         journal_record_end(b, start, JOURNAL_FORMAT, &j->chain);
     }
-    write_commit(j, group, b, wall_ms);
+    write_commit(j, group, b);
     g->base_due = g->cut_due = g->state_due = false;
     g->changed_in_flight = g->changed;
     g->changed = false;
@@ -109,14 +102,14 @@ static void select_groups(const struct journal *j, bool all, uint64_t groups[DUN
         groups[i / 64] |= (uint64_t)1 << i % 64;
 }
 
-static void write_groups(struct journal *j, struct dun_buf *b, uint64_t wall_ms)
+static void write_groups(struct journal *j, struct dun_buf *b)
 {
     select_groups(j, concerns_all(j), j->visited);
     memset(j->touched, 0, sizeof j->touched);
     for (uint32_t word = 0; word < DUN_COUNT(j->visited); word++) {
         for (uint64_t bits = j->visited[word]; bits != 0; bits &= bits - 1) {
             uint32_t i = word * 64 + (uint32_t)__builtin_ctzll(bits);
-            if (!j->groups[i].stale) write_group(j, i, b, wall_ms);
+            if (!j->groups[i].stale) write_group(j, i, b);
         }
     }
 }
@@ -197,7 +190,7 @@ static void write_log(struct journal *j, uint64_t wall_ms)
     if (j->roll) begin_segment(j, &b, wall_ms);
     if (j->starting || changes_names(&j->lanes[JOURNAL_LANE_LOG].batch))
         journal_add_io(j, JOURNAL_IO_SYNC_DIRECTORY, head_file, 0, NULL);
-    write_groups(j, &b, wall_ms);
+    write_groups(j, &b);
     drop_segments(j);
     j->complete_in_flight = journal_will_be_complete(j) || (j->complete && !RULE(CLEAN_MARK_GOES));
     struct journal_end end = {++j->last_batch,  j->id,          j->complete_in_flight,

@@ -23,7 +23,8 @@ struct journal_snapshot {
 
 struct journal_group {
     struct journal_tail tail; /* what is uncommitted, not in the log, or needed by a snapshot */
-    uint64_t commit, clock_ms, down_ms;
+    uint64_t commit, clock_ms;
+    int64_t lag_ms;
     uint64_t before_ms; /* as in struct journal_found */
     struct dun_buf state;
 
@@ -31,9 +32,10 @@ struct journal_group {
     struct journal_snapshot snapshot;
     uint64_t base_segment; /* with the group's last BASE record */
     uint64_t logged_head, logged_commit;
-    uint64_t logged_clock_ms, logged_wall_ms; /* as in the last COMMIT record */
-    uint64_t logged_messages;                 /* how many the store held then */
-    uint64_t backlog_bytes;                   /* of the operations after logged_head */
+    uint64_t logged_clock_ms; /* as in the last COMMIT record, */
+    int64_t logged_lag_ms;    /* like this */
+    uint64_t logged_messages; /* how many the store held then */
+    uint64_t backlog_bytes;   /* of the operations after logged_head */
     bool base_due, cut_due, state_due;
 
     bool stale; /* the log cannot follow the group, which needs a snapshot */
@@ -184,6 +186,7 @@ static inline uint64_t journal_last_segment(const struct journal *j)
 
 /* journal_snapshot.c */
 /* For the log's lane: a step of the snapshots that stale groups need, and the next move of a compaction. */
+bool journal_lag_has_moved(const struct journal_group *g); /* since the last COMMIT record */
 bool journal_snapshots_due(const struct journal *j, uint64_t wall_ms);
 void journal_snapshots_write(struct journal *j, uint64_t wall_ms);
 bool journal_compacts_in(const struct journal *j, enum journal_lane lane); /* with more to write */

@@ -62,7 +62,7 @@ static void discard_groups(struct journal *j, const struct journal_scan *s)
         journal_discard(j, i);
         store_reset(j->config.store, i);
         journal_tail_reset(&g->tail, 0);
-        g->commit = g->clock_ms = g->down_ms = g->before_ms = g->state.len = 0;
+        g->commit = g->clock_ms = g->before_ms = g->state.len = 0;
     }
     j->chain = s->last.chain; /* so that an interrupted new log reads as a torn write */
 }
@@ -193,6 +193,15 @@ static dun_err try_open(struct journal **out, const struct journal_config *c,
     return end_scan(s, e);
 }
 
+/* With the downtime by our own wall clock, because no other peer has been heard yet. */
+static uint64_t guess_clock(const struct journal *j, const struct journal_group *g)
+{
+    uint64_t wall_ms = g->clock_ms + (uint64_t)g->lag_ms;
+    bool was_down =
+        g->lag_ms != JOURNAL_LAG_UNKNOWN && g->clock_ms != 0 && j->config.wall_ms > wall_ms;
+    return g->clock_ms + (was_down ? j->config.wall_ms - wall_ms : 0);
+}
+
 /* Reads the files once more if a setting is lower, because only now are the groups' clocks known. */
 static struct shrink_loss find_loss(const struct journal *j, const struct journal_reader *reader)
 {
@@ -200,7 +209,7 @@ static struct shrink_loss find_loss(const struct journal *j, const struct journa
     c.census = shrink_census_begin(j->config.store, dun_buf_view(j->config.earlier_settings));
     if (c.census == NULL) return (struct shrink_loss){0};
     for (uint32_t i = 0; i < j->group_count; i++)
-        shrink_census_set_clock(c.census, i, j->groups[i].clock_ms + j->groups[i].down_ms);
+        shrink_census_set_clock(c.census, i, guess_clock(j, &j->groups[i]));
     struct store_config empty = {.group_count = j->group_count,
                                  .namespaces = &(struct store_namespace){.history_size = 0},
                                  .namespace_count = 1,

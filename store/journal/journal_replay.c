@@ -9,18 +9,13 @@
 
 /* Of committed operations, kept for peers that stopped a moment earlier. */
 enum { RECENT_BYTES = 1 << 20 };
-enum { DAY_MS = 24 * 3600 * 1000 };
 
-/* The group's clock showed @clock_ms when the wall clock showed @wall_ms. */
-static void set_clock(const struct journal *j, struct journal_group *g, uint64_t clock_ms,
-                      uint64_t wall_ms)
+/* The group's clock showed @clock_ms at the time of day @wall_ms, which is 0 if it was not known. */
+static void set_clock(struct journal_group *g, uint64_t clock_ms, uint64_t wall_ms)
 {
-    uint64_t now_ms = j->config.wall_ms;
-    /* The wall clock was far behind then, as on a host that had not set it yet. */
-    if (clock_ms > wall_ms + DAY_MS) wall_ms = clock_ms;
     g->clock_ms = g->logged_clock_ms = clock_ms;
-    g->logged_wall_ms = wall_ms;
-    g->down_ms = clock_ms != 0 && now_ms > wall_ms ? now_ms - wall_ms : 0;
+    g->lag_ms = g->logged_lag_ms =
+        wall_ms == 0 ? JOURNAL_LAG_UNKNOWN : (int64_t)(wall_ms - clock_ms);
 }
 
 static bool read_state(struct journal *j, struct journal_group *g, struct mp_reader *r)
@@ -100,7 +95,7 @@ static dun_err read_snapshot(struct journal *j, struct journal_scan *s, uint32_t
     g->commit = op;
     journal_tail_reset(&g->tail, op);
     g->before_ms = store_group_clock(j->config.store, group);
-    set_clock(j, g, g->before_ms, c->header.wall_ms);
+    set_clock(g, g->before_ms, c->header.wall_ms);
     store_trim(j->config.store, group, g->clock_ms);
     return DUN_OK;
 }
@@ -183,7 +178,7 @@ static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r
         g->before_ms = journal_tail_at(&g->tail, g->tail.first).time_ms;
         journal_tail_drop_before(&g->tail, g->tail.first + 1);
     }
-    set_clock(j, g, clock_ms, wall_ms);
+    set_clock(g, clock_ms, wall_ms);
     store_trim(j->config.store, group,
                g->clock_ms); /* or expired messages would evict valid ones */
     return true;

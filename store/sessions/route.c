@@ -17,7 +17,11 @@ struct route_view store_route(const struct store *s, struct route_key key)
 {
     const struct store_group *g = &s->groups[key.group];
     const struct session_route *route = find_route(s, key);
-    return (struct route_view){route->state, g->epoch_floor, tree_head(g), g->clock_ms,
+    return (struct route_view){route->state,
+                               g->epoch_floor,
+                               tree_head(g),
+                               g->clock_ms,
+                               store_lag_ms(s, key.group),
                                backlog_claim_lost(&route->claim)};
 }
 
@@ -74,6 +78,7 @@ uint64_t store_route_recent(const struct store *s, struct route_key key, uint64_
     const struct store_namespace *ns = store_ns(s, key.root);
     uint64_t seq = tree_head(g);
     if (ns == NULL) return seq;
+    since_ms -= (uint64_t)store_lag_ms(s, key.group);
     const struct store_share *share = &g->shares[ns - s->namespaces];
     const struct store_msg *m = DUN_ITEM(dun_list_last(&share->msgs), struct store_msg, fifo);
     /* An earlier offset would look like a loss. */

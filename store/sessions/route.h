@@ -53,6 +53,7 @@ struct route_state {
 struct route_view {
     struct route_state state;
     uint64_t epoch, head, clock_ms; /* of the tree */
+    int64_t lag_ms;                 /* see store_lag_ms() */
     uint64_t lost_to;               /* this peer may lack messages of an export up to this offset */
 };
 

@@ -55,7 +55,8 @@ struct store_group {
     uint64_t epoch;       /* the highest given to anything in the group */
     uint64_t epoch_floor; /* of the last EPOCH; holds for all channels without touching them */
     uint64_t clock_ms;    /* highest time of an applied operation */
-    /* The group's clock at the last store_trim(), which sets it without the lock; local to this peer. */
+    /* The group's clock at the last store_trim(), which sets it without the lock, or at a later
+     * operation if that is lower; local to this peer. */
     _Atomic uint64_t trimmed_ms;
     struct dun_map channels;
     struct dun_list order; /* channels by last publish, longest idle first */
@@ -126,7 +127,8 @@ struct store {
     struct store_cache *cache;  /* see cache.h */
     /* What readers see in place of each group, under its guard; NULL: the group. */
     const struct store_cache *shown[DUN_GROUPS_MAX];
-    uint64_t lent_bytes; /* see store_lend() */
+    _Atomic int64_t lags_ms[DUN_GROUPS_MAX]; /* see store_lag_ms() */
+    uint64_t lent_bytes;                     /* see store_lend() */
 };
 
 /* Part of max_memory that keys may take from the messages. */

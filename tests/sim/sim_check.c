@@ -130,7 +130,7 @@ static bool key_may_expire(struct sim *s, const struct sim_publish *pub,
     bool few_keys = s->o.keys_max != 0 || s->o.max_memory < DUN_KEYS_SHARE * DUN_KEYS_BYTES_MIN;
     uint64_t kept_ms = few_keys ? DUN_IDEMPOTENCY_KEEP_MS : DUN_IDEMPOTENCY_TTL_MS;
     return repeat->time_ms >= pub->position_time_ms + kept_ms &&
-           sim_clock_may_have_aged(s, pub->position_sent_us, kept_ms, "a key");
+           sim_clock_may_have_aged(s, pub->position_sent_us, kept_ms);
 }
 
 /* The first report of a position. */

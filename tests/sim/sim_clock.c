@@ -3,9 +3,20 @@
  * set ahead or back while it runs. Both stay as they are over a crash. */
 #include "sim.h"
 
-#include "cluster/vsr/vsr.h"
-
 enum { WALL_BASE_MS = 1000000000, DEADLINE_MS_MAX = 3600000, RATE_PPM_MIN = SIM_PPM / 4 };
+
+static int64_t wall_error_ms(const struct sim *s, const struct sim_peer *p)
+{
+    return (int64_t)(sim_wall_ms(s, p) - (WALL_BASE_MS + s->now_us / 1000));
+}
+
+/* Call it before and after each change of the clock. In between, the error moves in one direction. */
+static void note_error(const struct sim *s, struct sim_peer *p)
+{
+    int64_t ms = wall_error_ms(s, p);
+    if (ms < p->clock.error_min_ms) p->clock.error_min_ms = ms;
+    if (ms > p->clock.error_max_ms) p->clock.error_max_ms = ms;
+}
 
 void sim_clock_init(struct sim *s, struct sim_peer *p)
 {
@@ -19,7 +30,8 @@ void sim_clock_init(struct sim *s, struct sim_peer *p)
     } else {
         p->clock.mono_base_ms = 1;
     }
-    p->clock.wall_skew_max_ms = p->clock.wall_skew_ms;
+    p->clock.error_min_ms = p->clock.error_max_ms = wall_error_ms(s, p);
+    if (s->o.right_walls != 0 && p->index == 0) SIM_COVER(s, WILD_MINORITIES);
     if (s->o.drift_ppm != 0) SIM_COVER(s, DRIFTS);
 }
 
@@ -42,6 +54,7 @@ static uint64_t local_us(const struct sim *s, const struct sim_peer *p)
 void sim_clock_rate(struct sim *s, struct sim_peer *p, uint32_t rate_ppm)
 {
     DUN_ASSERT(rate_ppm >= RATE_PPM_MIN);
+    note_error(s, p);
     p->clock.local_us = local_us(s, p);
     p->clock.past_us = s->now_us - p->clock.since_us;
     p->clock.past_rate_ppm = p->clock.rate_ppm;
@@ -65,13 +78,19 @@ uint64_t sim_clock_ago_us(const struct sim *s, const struct sim_peer *p, uint64_
     DUN_UNREACHABLE();
 }
 
+void sim_clock_step_wall(struct sim *s, struct sim_peer *p, int64_t by_ms)
+{
+    note_error(s, p);
+    p->clock.wall_skew_ms += by_ms;
+    note_error(s, p);
+}
+
 void sim_clock_set_wall(struct sim *s, struct sim_peer *p)
 {
     int64_t max = (int64_t)s->o.wall_jump_ms_max;
     /* An absolute error: many jumps do not add up to more than the swarm means. */
-    p->clock.wall_skew_ms = (int64_t)dun_prng_range(&s->prng, 0, 2 * (uint64_t)max) - max;
-    if (p->clock.wall_skew_ms > p->clock.wall_skew_max_ms)
-        p->clock.wall_skew_max_ms = p->clock.wall_skew_ms;
+    int64_t skew_ms = (int64_t)dun_prng_range(&s->prng, 0, 2 * (uint64_t)max) - max;
+    sim_clock_step_wall(s, p, skew_ms - p->clock.wall_skew_ms);
     SIM_COVER(s, WALL_JUMPS);
     SIM_TRACE(s, "%s WALL skew=%" PRId64 " ms", p->name, p->clock.wall_skew_ms);
 }
@@ -83,6 +102,8 @@ uint64_t sim_mono_ms(const struct sim *s, const struct sim_peer *p)
 
 uint64_t sim_wall_ms(const struct sim *s, const struct sim_peer *p)
 {
+    if (p->index < 32 && (s->o.right_walls >> p->index & 1) != 0)
+        return WALL_BASE_MS + s->now_us / 1000;
     return (uint64_t)((int64_t)(WALL_BASE_MS + local_us(s, p) / 1000) + p->clock.wall_skew_ms);
 }
 
@@ -92,63 +113,48 @@ bool sim_clock_may_have_passed(const struct sim *s, uint64_t since_us, uint64_t 
     return (s->now_us - since_us) * RATES >= ms * 1000;
 }
 
-/* The longest false downtime that @count peers have all had. */
-static uint64_t false_downtime_ms(const struct sim *s, uint32_t count)
+void sim_clock_note_start(struct sim *s, struct sim_peer *p)
 {
-    uint64_t longest = 0;
-    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
-        uint32_t agree = 0;
-        for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
-            agree += q->clock.false_downtime_ms >= p->clock.false_downtime_ms;
-        if (agree >= count && p->clock.false_downtime_ms > longest)
-            longest = p->clock.false_downtime_ms;
+    s->file_starts_us[s->file_starts++ % SIM_FILE_STARTS] = s->now_us;
+    if (s->o.right_walls != 0 && dun_prng_chance(&s->prng, SIM_PPM / 2)) sim_clock_set_wall(s, p);
+}
+
+/* The largest error, times @sign, that a quorum of some configuration has had. */
+static int64_t quorum_error_ms(const struct sim *s, int64_t sign)
+{
+    int64_t largest_ms = INT64_MIN / 4;
+    for (const struct sim_group *g = s->groups; g < s->groups + s->o.groups; g++) {
+        for (const struct sim_config *c = g->configs; c < g->configs + g->config_count; c++) {
+            int64_t errors_ms[SIM_VOTERS_MAX];
+            uint32_t count = 0;
+            for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
+                if (roster_has(&c->roster, p->name))
+                    errors_ms[count++] = sign > 0 ? p->clock.error_max_ms : -p->clock.error_min_ms;
+            for (uint32_t i = 0; i < count; i++) {
+                uint32_t agree = 0;
+                for (uint32_t k = 0; k < count; k++)
+                    agree += errors_ms[k] >= errors_ms[i];
+                if (agree >= c->roster.quorum && errors_ms[i] > largest_ms)
+                    largest_ms = errors_ms[i];
+            }
+        }
     }
-    return longest;
+    return largest_ms;
 }
 
-void sim_clock_note_start(struct sim *s, struct sim_peer *p, uint64_t false_ms)
-{
-    const struct sim_config *config = sim_config_newest(s, 0);
-    p->clock.false_downtime_ms += false_ms;
-    if (config == NULL || config->roster.count != 1 || !roster_has(&config->roster, p->name))
-        return;
-    s->alone.downtime_ms += false_ms;
-    s->alone.started_us = s->now_us;
-}
-
-static uint64_t less(uint64_t ms, uint64_t by_ms)
-{
-    return ms > by_ms ? ms - by_ms : 0;
-}
-
-/* Has a voter's wall clock been @ms ahead, which would confirm such a downtime if it has no files?
- * It is compared with the group's clock, which began at the founder's wall clock. */
-static bool voter_without_files_was_ahead(const struct sim *s, uint64_t ms)
-{
-    const struct sim_config *config = sim_config_newest(s, 0);
-    if (config == NULL) return false;
-    int64_t founders_skew_ms = (int64_t)vsr_era_ms(s->groups[0].configs[0].era) - WALL_BASE_MS;
-    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
-        if (p->disk == NULL && roster_has(&config->roster, p->name) &&
-            p->clock.wall_skew_max_ms - founders_skew_ms >= (int64_t)ms)
-            return true;
-    return false;
-}
-
-bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms, const char *what)
+/* Each start may add the most by which a quorum was slow before it, and a quorum is fast after it. That
+ * is nothing while most wall clocks are right. */
+bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms)
 {
     if (sim_clock_may_have_passed(s, since_us, ms)) return true;
-    /* The downtime is what a majority's clocks agree on, even if they are all wrong (K5). */
-    const struct sim_config *config = sim_config_newest(s, 0);
-    uint64_t agreed_ms = config == NULL ? 0 : false_downtime_ms(s, config->roster.quorum);
-    /* A single voter is its own majority, even if other voters have been added since its start. */
-    if (since_us < s->alone.started_us && s->alone.downtime_ms > agreed_ms)
-        agreed_ms = s->alone.downtime_ms;
-    if (sim_clock_may_have_passed(s, since_us, less(ms, agreed_ms))) return true;
-    if (!sim_clock_may_have_passed(s, since_us, less(ms, false_downtime_ms(s, 1)))) return false;
-    sim_fail_named(s,
-                   voter_without_files_was_ahead(s, ms) ? "empty_voter_confirms" : "clock_at_start",
-                   "%s has expired by the wall clock of a starting peer", what);
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        note_error(s, &s->peers[i]);
+    int64_t each_ms = quorum_error_ms(s, 1) + quorum_error_ms(s, -1);
+    uint64_t false_ms = 0;
+    for (uint32_t i = 0; i < SIM_FILE_STARTS && each_ms > 0; i++)
+        if (s->file_starts_us[i] > since_us) false_ms += (uint64_t)each_ms;
+    if (false_ms < ms && !sim_clock_may_have_passed(s, since_us, ms - false_ms)) return false;
+    SIM_COVER(s, FALSE_DOWNTIMES);
     return true;
 }
 

@@ -19,7 +19,6 @@ struct sim_disk {
     struct memory_disk files;
     struct sim_lane lanes[JOURNAL_LANES];
     struct vsr_view views[SIM_GROUPS_MAX]; /* in the log's batch; era 0: not normal yet */
-    int64_t skew_ms_min; /* the lowest error that the wall clock had when the files were written */
 };
 
 static bool has_directory(const struct sim *s, const struct sim_peer *p)
@@ -27,20 +26,11 @@ static bool has_directory(const struct sim *s, const struct sim_peer *p)
     return sim_is_voter(s, p->index) && (s->o.directories >> p->index & 1) != 0;
 }
 
-static void note_wall_clock(struct sim_peer *p)
-{
-    if (p->clock.wall_skew_ms < p->disk->skew_ms_min) p->disk->skew_ms_min = p->clock.wall_skew_ms;
-}
-
 dun_err sim_disk_open(struct sim *s, struct sim_peer *p)
 {
     if (!has_directory(s, p)) return DUN_OK;
-    if (p->disk == NULL) {
-        p->disk = dun_calloc(1, sizeof *p->disk);
-        p->disk->skew_ms_min = p->clock.wall_skew_ms;
-    }
-    note_wall_clock(p);
-    sim_clock_note_start(s, p, (uint64_t)(p->clock.wall_skew_ms - p->disk->skew_ms_min));
+    if (p->disk == NULL) p->disk = dun_calloc(1, sizeof *p->disk);
+    sim_clock_note_start(s, p);
     struct journal_reader reader = memory_disk_reader(&p->disk->files);
     struct journal_report report;
     struct journal_config c = {.store = p->store,
@@ -99,7 +89,6 @@ void sim_disk_start(struct sim *s, struct sim_peer *p)
 void sim_disk_write(struct sim *s, struct sim_peer *p, const struct journal_batch *batch)
 {
     DUN_ASSERT(p->disk->lanes[batch->lane].batch == NULL);
-    note_wall_clock(p);
     p->disk->lanes[batch->lane] = (struct sim_lane){batch, 0};
     for (uint32_t g = 0; g < s->o.groups && batch->lane == JOURNAL_LANE_LOG; g++)
         p->disk->views[g] =
@@ -139,7 +128,6 @@ void sim_disk_synced(struct sim *s, struct sim_peer *p, enum journal_lane lane)
 void sim_disk_stop(struct sim *s, struct sim_peer *p)
 {
     if (p->journal == NULL) return;
-    note_wall_clock(p);
     for (enum journal_lane lane = 0; lane < JOURNAL_LANES; lane++)
         finish_batch(s, p, lane);
     do {

@@ -45,15 +45,17 @@ struct settings {
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..11] [--jobs N]\n"
+    "                  [--profile default|loss|any] [--swarm 1..12] [--jobs N]\n"
     "                  [--members fixed|changes|candidates|any] [--edges 1..100|some|none|any]\n"
     "                  [--directories some|none|any] [--trees some|none|any] [--watermarks]\n"
+    "                  [--wild-clocks some|none|any]\n"
     "                  [--open FILE] [--json FILE] [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
     "Runs N seeds from S on; a failing one is printed with what it violated. --swarm (9):\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
     "--watermarks: there are edges and a tree, and each edge asks for watermarks.\n"
+    "--wild-clocks: a minority of the wall clocks jumps, and all others are right (swarm 12).\n"
     "--open: a fault that FILE lists is reported, and fails no seed (tests/sim/open.txt).\n"
     "--json: write the totals and each fault, with the command that replays it, to FILE.\n"
     "--replay runs each seed twice and compares; --find ends well at the first violation.\n"
@@ -349,6 +351,7 @@ static bool option(struct settings *set, const char *arg, const char *value)
     if (strcmp(arg, "--open") == 0) return sim_open_load(value);
     if (strcmp(arg, "--json") == 0) return (set->json = value) != NULL;
     if (strcmp(arg, "--directories") == 0) return wanted(value, &set->choice.directories);
+    if (strcmp(arg, "--wild-clocks") == 0) return wanted(value, &set->choice.wild_clocks);
     if (strcmp(arg, "--trees") == 0) return wanted(value, &set->choice.trees);
     if (strcmp(arg, "--swarm") == 0 && number(value, 1, SIM_SWARMS, &v))
         return (set->choice.swarm = (uint32_t)v) != 0;

@@ -57,7 +57,7 @@ static bool may_expire(struct sim *s, const struct sim_subscriber *u,
     if (pos->cached && sim_check_at(s, u->channel, u->at.epoch, ousting) >= 0) return true;
     int64_t next = sim_check_at(s, u->channel, u->at.epoch, u->at.seq + 1);
     if (next < 0) return true; /* after a loss: nobody knows when it was published */
-    return sim_clock_may_have_aged(s, s->attempts[next].at_us, s->o.history_ttl_ms, "a message");
+    return sim_clock_may_have_aged(s, s->attempts[next].at_us, s->o.history_ttl_ms);
 }
 
 static bool honest(struct sim *s, const struct sim_subscriber *u, const struct store_position *pos,

@@ -157,7 +157,7 @@ static bool may_be_lost(struct sim *s, const struct tree_client *r, uint64_t seq
     if (!drops && !matches(s, r, channel_of(s, attempt))) return false;
     uint64_t kept_ms = s->o.history_ttl_ms < STORE_YOUNG_MS ? s->o.history_ttl_ms : STORE_YOUNG_MS;
     return s->o.history_size == 0 ||
-           sim_clock_may_have_aged(s, s->attempts[attempt].at_us, kept_ms, "a message");
+           sim_clock_may_have_aged(s, s->attempts[attempt].at_us, kept_ms);
 }
 
 static void take_messages(struct sim *s, struct tree_client *r, const struct log_page *page)

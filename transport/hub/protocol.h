@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "cluster/node.h"
 
+struct hub;
 struct protocol_order;
 struct session;
 struct sub;
@@ -41,7 +42,7 @@ struct hub_encoding {
      * subscribers are closed (HUB_CLOSE_UNSUITED).
      * @before: the message before it in the channel, only if this encoding is the `changes` of
      * another. */
-    void (*message)(const struct hub_encoding *by, const struct store_msg *m,
+    void (*message)(const struct hub_encoding *by, const struct hub *h, const struct store_msg *m,
                     const struct store_msg *before, uint64_t epoch, bool history,
                     struct dun_buf *out);
     /* Appends that @who has joined @channel, or left it. NULL: clients are not told. */

@@ -9,20 +9,22 @@
 #include "transport/codec/json_obj.h"
 #include "transport/codec/pb.h"
 
-struct cmd_publication convert_publication(const struct store_msg *m, bool history)
+struct cmd_publication convert_publication(const struct store_msg *m, bool history,
+                                           uint64_t time_ms)
 {
     return (struct cmd_publication){.data = m->data,
                                     .tags = store_tags_text(store_msg_tags(m)),
                                     .info = store_msg_info(m),
                                     .offset = history ? m->seq : 0,
-                                    .time_ms = m->time_ms};
+                                    .time_ms = time_ms};
 }
 
-struct cmd_publication *convert_publications(struct store_msg *const *msgs, uint32_t count)
+struct cmd_publication *convert_publications(const struct hub *h, struct store_msg *const *msgs,
+                                             uint32_t count)
 {
     struct cmd_publication *pubs = dun_malloc((count + 1) * sizeof *pubs);
     for (uint32_t i = 0; i < count; i++)
-        pubs[i] = convert_publication(msgs[i], true);
+        pubs[i] = convert_publication(msgs[i], true, hub_msg_time_ms(h, msgs[i]));
     return pubs;
 }
 

@@ -10,9 +10,11 @@
 #include "transport/presence/query.h"
 
 /* It borrows from @m. @history: the channel keeps one, so the publication has an offset. */
-struct cmd_publication convert_publication(const struct store_msg *m, bool history);
+struct cmd_publication convert_publication(const struct store_msg *m, bool history,
+                                           uint64_t time_ms);
 /* Of a channel with a history; free with dun_free(). */
-struct cmd_publication *convert_publications(struct store_msg *const *msgs, uint32_t count);
+struct cmd_publication *convert_publications(const struct hub *h, struct store_msg *const *msgs,
+                                             uint32_t count);
 struct cmd_client_info convert_client(const struct hub_client *c);
 /* For the errors of access_decide() and publish_submit(). */
 enum cmd_error convert_error(dun_err e);

@@ -98,7 +98,7 @@ static bool may_send(struct route_export *x, const struct route_moment *now)
 
 /* Returns false if @m must wait. */
 static bool send_message(struct route_export *x, const struct route_moment *now,
-                         const struct store_msg *m)
+                         const struct store_msg *m, int64_t lag_ms)
 {
     const struct route_message message = {store_msg_origin(m), m->data, store_msg_tags(m),
                                           store_msg_info(m)};
@@ -110,7 +110,7 @@ static bool send_message(struct route_export *x, const struct route_moment *now,
          (STORE_ENVELOPE_IMPORTED | STORE_ENVELOPE_LAPSED)) != 0)
         return true;
     route_record_of(x->holder->route, &message, &x->record);
-    x->record.time_ms = m->time_ms;
+    x->record.time_ms = m->time_ms + (uint64_t)lag_ms;
     (void)snprintf(position, sizeof position, "%llx:%llu",
                    (unsigned long long)x->holder->view.epoch, (unsigned long long)m->seq);
     route_record_add(&x->record, dun_slice_str(ROUTE_HEADER_POSITION), dun_slice_str(position));
@@ -160,7 +160,7 @@ static uint32_t send_batch(struct route_export *x, const struct route_moment *no
     h->host->unlock(h->host->ctx, h->key.group);
 
     if (reads) notice_evictions(x, now, view.lost_to);
-    while (sent < count && send_message(x, now, msgs[sent]))
+    while (sent < count && send_message(x, now, msgs[sent], view.lag_ms))
         x->read_to = msgs[sent++]->seq;
     if (sent == count && count < max) x->read_to = view.head;
     if (max != 0 && count == 0 && x->first == x->next) x->stuck_ms = 0;

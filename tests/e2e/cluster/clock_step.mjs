@@ -1,10 +1,12 @@
-// Setting the wall clock affects neither the timers of the peer ports (transport/link/nng/link_clock.c), nor MQTT's expiry.
+// Setting the wall clock affects neither the timers of the peer ports (transport/link/nng/link_clock.c), nor any expiry.
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { LIBRARY, setClock } from '../../chaos/skew.mjs';
+import { useDirectory } from '../lib/disk.mjs';
+import { call, eventStream } from '../lib/http.mjs';
 import { mqttClient, startMqtt } from '../lib/mqtt.mjs';
-import { scratchDir, startCluster, story } from '../lib/peers.mjs';
+import { Cluster, scratchDir, startCluster, startOrPrintLogs, story } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
 const HOUR_S = 3600;
@@ -51,5 +53,44 @@ story('an MQTT message expires by the time that has passed, however the clocks a
         return left < 600;
       }, { every: 200 });
     }
+  }
+});
+
+story('after NTP has corrected all clocks, messages have the time of day, and outlast a restart', async () => {
+  const own = join(scratchDir(), 'slow-clock');
+  setClock(own, -HOUR_S);
+  const config = 'client: {insecure: true}\nnamespaces: [{name: "", history_size: 10, history_ttl: 5m}, {name: "@t", last_value: true}]';
+  const cluster = await new Cluster({ edges: 1, config, env: { ...env, FAKETIME_TIMESTAMP_FILE: own } }).plan();
+  for (const peer of cluster.peers) useDirectory(peer, 'always');
+  const { peers, all } = await startOrPrintLogs(cluster);
+  const message = { channel: '@t:news', data: 1, retain: true, idempotency_key: 'first' };
+  const before = Date.now();
+  const { offset } = await call(peers[0], 'publish', message);
+  const after = Date.now();
+  const isRight = ({ time }) => time > before - 2000 && time < after + 2000;
+  const expectTimes = async () => {
+    for (const peer of all) {
+      await until(`${peer.name} tells the time of day`, 20_000, async () => {
+        const { publications } = await call(peer, 'history', { channel: '@t:news', limit: -1 });
+        const { values } = await call(peer, 'values', { pattern: '@t:#' });
+        return publications.length === 1 && isRight(publications[0]) && isRight(values[0]);
+      });
+    }
+  };
+  setClock(own, 0);
+  await expectTimes();
+
+  await Promise.all(peers.map((peer) => peer.terminate()));
+  await Promise.all(peers.map((peer) => peer.start().ready()));
+  await expectTimes();
+  assert.equal((await call(peers[1], 'publish', message)).offset, offset);
+
+  for (const peer of all) {
+    const stream = await eventStream(`${peer.url}/connection/uni_sse?cf_connect=${encodeURIComponent('{"subs":{"live":{}}}')}`).opened;
+    await until('the client is subscribed', 20_000, () => stream.text.includes('"connect"'));
+    const { offset: live } = await call(peer, 'publish', { channel: 'live', data: 2 });
+    const [, time] = await until('the push arrives', 20_000, () => stream.text.match(new RegExp(`"offset":${live},"time":(\\d+)`)));
+    assert.ok(Math.abs(Date.now() - time) < 60_000, `${peer.name} pushed the time ${time}`);
+    stream.close();
   }
 });

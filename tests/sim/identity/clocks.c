@@ -2,6 +2,10 @@
 #include "tests/sim/identity/stories.h"
 #include "tests/sim/identity/world.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
 static const struct host_file trio = {.voters = "123", .join = "012", .directory = true};
 
 static void start_trio(struct world *w, const char *text)
@@ -24,7 +28,7 @@ static void wrong_clock(struct world *w)
     w->hosts[wrong].wall_ahead_ms = 2 * WORLD_TTL_MS;
     for (uint32_t i = 0; i < 3; i++)
         if (i != late) world_start(w, i, w->hosts[i].file);
-    world_run(w, 5000);
+    world_run(w, world_draw(w, 2) ? 5000 : 15000); /* the others may have given up on it */
     if (late < 3) world_start(w, late, w->hosts[late].file);
     EXPECT(w, world_until_ready(w, "012", 10000));
     world_run(w, 150000); /* keys last twice as long */
@@ -49,16 +53,28 @@ bool sim_wrong_clock(bool trace)
     return world_tell(wrong_clock, 12, trace);
 }
 
-enum { SHORT_TTL_MS = 20000 };
+enum { SHORT_TTL_MS = 20000, TEN_MINUTES_MS = 600000 };
+
+/* A new message of each channel has the time of day at @host, whose wall clock is right. */
+static void expect_right_time(struct world *w, uint32_t host)
+{
+    for (uint32_t c = 0; c < WORLD_CHANNELS; c++) {
+        char text[32];
+        (void)snprintf(text, sizeof text, "at %" PRIu64, w->now_ms);
+        EXPECT(w, world_publish(w, host, c, text));
+        EXPECT(w, llabs(world_age_ms(w, host, c)) < 2000);
+    }
+}
 
 /* Voters whose messages soon expire, with wall clocks that an operator can set back. */
 static void start_short_lived(struct world *w, const char *voters, uint32_t directories)
 {
-    static const struct store_namespace ns = {
-        .name = "", .history_size = 1000, .history_ttl_ms = SHORT_TTL_MS};
+    static const struct store_namespace ns[] = {
+        {.name = "", .history_size = 1000, .history_ttl_ms = SHORT_TTL_MS},
+        {.name = "@t", .history_size = 1, .history_ttl_ms = SHORT_TTL_MS}};
     static const char *const names[] = {"n1", "n2", "n3", "n4", "n5"};
     struct host_file file = {
-        .voters = voters, .join = "012", .namespaces = &ns, .namespace_count = 1};
+        .voters = voters, .join = "012", .namespaces = ns, .namespace_count = DUN_COUNT(ns)};
     for (uint32_t i = 0; i < strlen(voters); i++) {
         file.name = names[i];
         file.directory = i < directories;
@@ -108,18 +124,19 @@ static void submit_all(struct world *w, uint32_t host, const char *text)
     }
 }
 
-/* The groups idle ahead of the wall clocks, for as long as turning back by more than the TTL takes.
- * Then a primary dies after it has sent its next message, but before it has sent its clock again. */
+/* All wall clocks are set back while the groups idle. Then a primary dies after it has sent its next
+ * message, but before it has sent its clock again. */
 static void idle_clock_ahead(struct world *w)
 {
     start_short_lived(w, "123", 0);
     set_clocks_back(w);
-    world_run(w, 70 * SHORT_TTL_MS);
+    world_run(w, 2 * SHORT_TTL_MS);
     submit_all(w, 0, "new");
     world_crash(w, "0");
     EXPECT(w, world_until_ready(w, "12", 10000) && world_publish_all(w, 1, "new"));
     world_run(w, 2000);
     EXPECT(w, world_count(w, 1, "new") == WORLD_CHANNELS);
+    expect_right_time(w, 1);
 }
 
 bool sim_idle_clock_ahead(bool trace)
@@ -149,13 +166,19 @@ static void expect_new_messages(struct world *w)
         EXPECT(w, world_count(w, i, "new") == WORLD_CHANNELS);
 }
 
-/* At first, n3 reaches only one of the others. */
+/* At first, n3 reaches only one of the others. A tree keeps its young messages beyond its size. */
 static void later_clock_returns(struct world *w)
 {
+    struct node_event young = {
+        .type = NODE_EV_SUBMIT,
+        .submit = {.channel = dun_slice_str("@t:a"), .data = dun_slice_str("young")}};
     outlive_and_miss(w);
+    EXPECT(w, world_submit(w, 0, young) && world_submit(w, 0, young));
     world_cut(w, "2", "1", false);
     if (w->hosts[2].node == NULL) world_restart(w, "2");
-    world_run(w, 3000);
+    uint32_t group = store_group_of(young.submit.channel, WORLD_GROUPS);
+    for (int ms = 0; ms < 3000; ms++, world_run(w, 1)) /* A refill would soon hide a loss. */
+        EXPECT(w, world_count(w, 2, "young") + 1 == store_tree_head(w->hosts[2].store, group));
     world_cut(w, "2", "0", false);
     expect_new_messages(w);
 }
@@ -204,44 +227,6 @@ bool sim_later_clock_at_start(bool trace)
     return world_tell(later_clock_at_start, 12, trace);
 }
 
-/* As above, but n2's wall clock is corrected, and n3's was right all along. So a majority confirms
- * the downtime that the group had left out, which the new messages have not lived through. */
-static void downtime_comes_late(struct world *w)
-{
-    outlive_and_miss(w);
-    world_crash(w, "012");
-    world_cut(w, "2", "01", false);
-    w->hosts[1].wall_ahead_ms = w->hosts[2].wall_ahead_ms = WORLD_TTL_MS;
-    world_restart(w, "012");
-    EXPECT(w, world_until_ready(w, "012", 10000));
-    world_run(w, 2000);
-    EXPECT_NAMED(w, "downtime_comes_late", world_count(w, 0, "new") == WORLD_CHANNELS);
-}
-
-bool sim_downtime_comes_late(bool trace)
-{
-    return world_tell(downtime_comes_late, 4, trace);
-}
-
-/* n3 has no files, and its wall clock has long been ahead. That of n1 jumps in a power cut. */
-static void empty_voter_confirms(struct world *w)
-{
-    start_short_lived(w, "123", 2);
-    w->hosts[2].wall_ahead_ms += WORLD_TTL_MS;
-    EXPECT(w, world_publish_all(w, 0, "new"));
-    world_crash(w, "012");
-    w->hosts[0].wall_ahead_ms += WORLD_TTL_MS;
-    world_restart(w, "012");
-    EXPECT(w, world_until_ready(w, "012", 10000));
-    world_run(w, 2000);
-    EXPECT_NAMED(w, "empty_voter_confirms", world_count(w, 1, "new") == WORLD_CHANNELS);
-}
-
-bool sim_empty_voter_confirms(bool trace)
-{
-    return world_tell(empty_voter_confirms, 4, trace);
-}
-
 /* n3 is frozen while it outlives the others. Later, it reaches both at once. */
 static void later_clock_trims(struct world *w)
 {
@@ -258,10 +243,209 @@ static void later_clock_trims(struct world *w)
     world_cut(w, "2", "01", false);
     EXPECT(w, world_until_ready(w, "012", 10000));
     world_run(w, 2000);
-    EXPECT_NAMED(w, "later_clock_trims", world_count(w, 2, "new") == WORLD_CHANNELS);
+    EXPECT(w, world_count(w, 2, "new") == WORLD_CHANNELS);
 }
 
 bool sim_later_clock_trims(bool trace)
 {
     return world_tell(later_clock_trims, 100, trace);
+}
+
+/* An edge stays with the voter that outlives the others, and so has its later clock. */
+static void later_clock_at_edge(struct world *w)
+{
+    start_short_lived(w, "123", 3);
+    struct host_file file = w->hosts[0].file;
+    world_start(w, 3,
+                (struct host_file){.name = "n4",
+                                   .join = "2",
+                                   .namespaces = file.namespaces,
+                                   .namespace_count = file.namespace_count});
+    w->cut[3][0][NODE_REPLICATION] = w->cut[3][1][NODE_REPLICATION] = true;
+    EXPECT(w, world_until_ready(w, "3", 15000));
+    for (uint32_t c = 0; c < WORLD_CHANNELS; c++)
+        world_open_at_edge(w, 3, c);
+    world_crash(w, "01");
+    world_run(w, 2 * SHORT_TTL_MS + world_draw(w, 200));
+    world_cut(w, "2", "01", true);
+    set_clocks_back(w);
+    world_restart(w, "01");
+    EXPECT(w, world_until_ready(w, "01", 10000) && world_publish_all(w, 0, "new"));
+    world_cut(w, "2", "01", false);
+    EXPECT(w, world_until_ready(w, "0123", 15000));
+    world_run(w, 2000);
+    for (uint32_t c = 0; c < WORLD_CHANNELS; c++)
+        EXPECT(w, world_age_ms(w, 3, c) < SHORT_TTL_MS);
+    expect_right_time(w, 3);
+}
+
+bool sim_later_clock_at_edge(bool trace)
+{
+    return world_tell(later_clock_at_edge, 12, trace);
+}
+
+/* ---- within the assumption that most wall clocks are right at a stop and at a start ---- */
+
+static void step_clocks(struct world *w, const char *hosts, int64_t by_ms)
+{
+    for (; *hosts != '\0'; hosts++)
+        w->hosts[*hosts - '0'].wall_ahead_ms += (uint64_t)by_ms;
+}
+
+/* After an outage, n1 boots with the time at which it stopped, while n3 is absent. So the outage is left
+ * out. The clock is corrected, and all restart. */
+static void slow_clock_is_corrected(struct world *w)
+{
+    bool while_running = world_draw(w, 2);
+    start_short_lived(w, "123", 3);
+    world_crash(w, "012");
+    step_clocks(w, "12", TEN_MINUTES_MS);
+    world_restart(w, "01");
+    EXPECT(w, world_until_ready(w, "01", 15000) && world_publish_all(w, 0, "new"));
+    if (while_running) step_clocks(w, "0", TEN_MINUTES_MS);
+    world_run(w, 1000);
+    if (while_running) expect_right_time(w, 0);
+    world_crash(w, "01");
+    if (!while_running) step_clocks(w, "0", TEN_MINUTES_MS);
+    world_restart(w, "02");
+    EXPECT(w, world_until_ready(w, "02", 10000));
+    world_restart(w, "1");
+    expect_new_messages(w);
+    expect_right_time(w, world_draw(w, 3));
+}
+
+bool sim_slow_clock_is_corrected(bool trace)
+{
+    return world_tell(slow_clock_is_corrected, 8, trace);
+}
+
+/* NTP steps the clock of a single voter while its groups idle. Then it restarts. */
+static void single_clock_steps(struct world *w)
+{
+    int64_t step_ms = world_draw(w, 2) ? TEN_MINUTES_MS : -TEN_MINUTES_MS;
+    w->hosts[0].wall_ahead_ms = TEN_MINUTES_MS;
+    world_start(w, 0, (struct host_file){.name = "n1", .voters = "1", .directory = true});
+    EXPECT(w, world_until_ready(w, "0", 10000) && world_publish_all(w, 0, "m"));
+    world_run(w, 2000);
+    step_clocks(w, "0", step_ms);
+    world_run(w, 2000);
+    world_restart(w, "0");
+    EXPECT(w, world_until_ready(w, "0", 10000) && world_count(w, 0, "m") == WORLD_CHANNELS);
+    for (uint32_t c = 0; c < WORLD_CHANNELS; c++)
+        EXPECT(w, world_publish(w, 0, c, "m") && w->reply.duplicate);
+    expect_right_time(w, 0);
+
+    world_crash(w, "0");
+    step_clocks(w, "0", WORLD_TTL_MS);
+    world_restart(w, "0");
+    EXPECT(w, world_until_ready(w, "0", 10000) && world_count(w, 0, "m") == 0);
+}
+
+bool sim_single_clock_steps(bool trace)
+{
+    return world_tell(single_clock_steps, 6, trace);
+}
+
+/* All clocks are slow. NTP corrects them after n3 has stopped, so its files have the old lag. */
+static void stopped_before_step(struct world *w)
+{
+    start_trio(w, "m");
+    world_run(w, 2000);
+    world_crash(w, "2");
+    step_clocks(w, "012", 2 * WORLD_TTL_MS);
+    EXPECT(w, world_until_ready(w, "01", 15000));
+    world_run(w, 5000);
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "012", 10000));
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "m") == WORLD_CHANNELS);
+}
+
+bool sim_stopped_before_step(bool trace)
+{
+    return world_tell(stopped_before_step, 8, trace);
+}
+
+/* One wall clock has always been a day wrong, which may be the founder's. n3 has no files. */
+static void one_clock_is_a_day_wrong(struct world *w)
+{
+    enum { DAY_MS = 24 * WORLD_TTL_MS };
+    uint32_t wrong = world_draw(w, 3), right = (wrong + 1) % 3;
+    step_clocks(w, "012", DAY_MS);
+    w->hosts[wrong].wall_ahead_ms = world_draw(w, 2) * 2 * DAY_MS;
+    for (uint32_t i = 0; i < 3; i++)
+        world_start(w, i,
+                    (struct host_file){.name = (const char *[]){"n1", "n2", "n3"}[i],
+                                       .voters = "123",
+                                       .join = "012",
+                                       .directory = i < 2});
+    EXPECT(w, world_until_ready(w, "012", 10000) && world_publish_all(w, 0, "new"));
+    expect_right_time(w, right);
+    world_run(w, 1000);
+    world_restart(w, "012");
+    expect_new_messages(w);
+    expect_right_time(w, right);
+}
+
+bool sim_one_clock_is_a_day_wrong(bool trace)
+{
+    return world_tell(one_clock_is_a_day_wrong, 24, trace);
+}
+
+/* The voters stop one by one, and are down for two hours. One clock may be fast at the stop, or slow at
+ * the start. They start within seconds. */
+static void outage_counts(struct world *w)
+{
+    static const char *const hosts[] = {"0", "1", "2"};
+    uint32_t wrong = world_draw(w, 3), error = world_draw(w, 3), first = world_draw(w, 3);
+    start_trio(w, "m");
+    if (error == 1) step_clocks(w, hosts[wrong], 2 * WORLD_TTL_MS);
+    for (uint32_t i = 0; i < 3; i++) {
+        world_run(w, 3000);
+        world_crash(w, hosts[(first + i) % 3]);
+    }
+    step_clocks(w, "012", 2 * WORLD_TTL_MS);
+    if (error != 0) step_clocks(w, hosts[wrong], -2 * WORLD_TTL_MS);
+    first = world_draw(w, 3);
+    for (uint32_t ms = 0; ms < 10000 && !w->failed; ms++, world_run(w, 1)) {
+        if (ms % 3000 == 0 && ms < 9000) world_restart(w, hosts[(first + ms / 3000) % 3]);
+        for (uint32_t i = 0; i < 3 && ms % 10 == 0; i++)
+            if (w->hosts[i].node != NULL && world_report(w, i).ready)
+                EXPECT(w, world_count(w, i, "m") == 0);
+    }
+    EXPECT(w, world_until_ready(w, "012", 10));
+}
+
+bool sim_outage_counts(bool trace)
+{
+    return world_tell(outage_counts, 30, trace);
+}
+
+/* ---- beyond that assumption ---- */
+
+/* Most clocks are set ahead while all voters are down. Messages age by that step, and no more. A voter
+ * without files, or one that was absent before, changes nothing. */
+static void most_clocks_jump(struct world *w)
+{
+    enum { STEP_MS = SHORT_TTL_MS / 2 };
+    start_short_lived(w, "123", 2 + world_draw(w, 2));
+    if (world_draw(w, 2)) world_crash(w, "2");
+    EXPECT(w, world_until_ready(w, "01", 10000) && world_publish_all(w, 0, "new"));
+    uint64_t published_ms = w->now_ms;
+    world_run(w, 500);
+    world_crash(w, "012");
+    step_clocks(w, (const char *[]){"01", "02", "12", "012"}[world_draw(w, 4)], STEP_MS);
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "012", 5000));
+    world_run(w, published_ms + SHORT_TTL_MS - STEP_MS - 2000 - w->now_ms);
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "new") == WORLD_CHANNELS);
+    world_run(w, 4000);
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "new") == 0);
+}
+
+bool sim_most_clocks_jump(bool trace)
+{
+    return world_tell(most_clocks_jump, 12, trace);
 }

@@ -26,6 +26,8 @@ bool sim_retired_return(bool trace);
 bool sim_edge_finds_retired(bool trace);
 bool sim_vote_overtaken(bool trace);
 bool sim_force_outranks_change(bool trace);
+bool sim_sole_voter_wakes(bool trace);
+bool sim_removed_voter_serves(bool trace);
 
 /* restores.c */
 bool sim_restore_beside_spare(bool trace);
@@ -46,9 +48,14 @@ bool sim_idle_clock_ahead(bool trace);
 bool sim_later_clock_returns(bool trace);
 bool sim_later_clock_at_start(bool trace);
 bool sim_later_entry_is_cut(bool trace);
-bool sim_downtime_comes_late(bool trace);
-bool sim_empty_voter_confirms(bool trace);
 bool sim_later_clock_trims(bool trace);
+bool sim_later_clock_at_edge(bool trace);
+bool sim_slow_clock_is_corrected(bool trace);
+bool sim_single_clock_steps(bool trace);
+bool sim_stopped_before_step(bool trace);
+bool sim_one_clock_is_a_day_wrong(bool trace);
+bool sim_outage_counts(bool trace);
+bool sim_most_clocks_jump(bool trace);
 
 /* levels.c */
 bool sim_upgrade_waits_for_all(bool trace);
@@ -59,7 +66,5 @@ bool sim_files_without_id(bool trace);
 bool sim_spare_misses_first_id(bool trace);
 bool sim_old_level_rises(bool trace);
 bool sim_beside_old_cluster(bool trace);
-bool sim_sole_voter_wakes(bool trace);
-bool sim_removed_voter_serves(bool trace);
 
 #endif

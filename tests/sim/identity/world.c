@@ -525,6 +525,27 @@ uint32_t world_count(const struct world *w, uint32_t host, const char *text)
     return s.count;
 }
 
+int64_t world_age_ms(const struct world *w, uint32_t host, uint32_t channel)
+{
+    const struct host *h = &w->hosts[host];
+    struct dun_slice name = channel_name(channel);
+    uint32_t group = store_group_of(name, WORLD_GROUPS);
+    struct store_msg *m = nullptr;
+    if (store_read_until(h->store, group, name, UINT64_MAX, &m, 1) == 0) return INT64_MAX;
+    int64_t age_ms = (int64_t)(wall_ms(h) - m->time_ms) - store_lag_ms(h->store, group);
+    store_msg_unref(m);
+    return age_ms;
+}
+
+void world_open_at_edge(struct world *w, uint32_t host, uint32_t channel)
+{
+    struct edge_request r = {.type = EDGE_OPEN,
+                             .turn = world_status(w, host).edge.turn,
+                             .cookie = EDGE_COOKIE_NONE,
+                             .channel = channel_name(channel)};
+    EXPECT(w, world_event(w, host, (struct node_event){.type = NODE_EV_EDGE, .edge = &r}));
+}
+
 uint64_t world_epoch(const struct world *w, uint32_t host, uint32_t channel)
 {
     struct dun_slice name = channel_name(channel);

@@ -124,6 +124,10 @@ bool world_submit(struct world *w, uint32_t host, struct node_event ev);
 bool world_publish(struct world *w, uint32_t host, uint32_t channel, const char *text);
 bool world_publish_all(struct world *w, uint32_t host, const char *text);     /* to each channel */
 uint32_t world_count(const struct world *w, uint32_t host, const char *text); /* retained */
+/* How old the newest message of @channel looks to a client of @host, by that host's wall clock.
+ * INT64_MAX: it has none. */
+int64_t world_age_ms(const struct world *w, uint32_t host, uint32_t channel);
+void world_open_at_edge(struct world *w, uint32_t host, uint32_t channel);
 uint64_t world_epoch(const struct world *w, uint32_t host, uint32_t channel);
 bool world_set_aside(const struct world *w, uint32_t host, const char *text); /* in those files */
 

@@ -94,7 +94,7 @@ static struct dun_blob *encode_run(const struct sub *sub, struct store_msg *cons
     size_t empty = b.len;
     for (uint32_t i = 0; i < count; i++) {
         size_t before = b.len;
-        by->message(by, run[i], NULL, run[i]->epoch, sub->owed.numbers, &b);
+        by->message(by, sub->owner->hub, run[i], NULL, run[i]->epoch, sub->owed.numbers, &b);
         sub->owner->hub->encoded++;
         if (b.len > before) continue;
         b.len = empty;

@@ -102,7 +102,7 @@ static struct dun_blob *encode(const struct parts *p, const struct store_msg *m,
     if (epoch.len != 0)
         by->message_with_epoch(by, copy, dun_buf_view(&epoch), &b);
     else
-        by->message(by, copy, NULL, p->epoch, copy->seq != 0, &b);
+        by->message(by, p->whole->owner->hub, copy, NULL, p->epoch, copy->seq != 0, &b);
     dun_buf_deinit(&epoch);
     store_msg_unref(copy);
     return dun_blob_take(&b);

@@ -94,7 +94,7 @@ static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint6
     struct dun_buf b = {0};
     if (blob != NULL) return blob;
     dun_blob_begin(&b, m->channel_len + store_msg_payload_bytes(m) + SEND_AROUND);
-    by->message(by, m, sub->channel->last, epoch, key.numbered, &b);
+    by->message(by, h, m, sub->channel->last, epoch, key.numbered, &b);
     blob = dun_blob_take(&b);
     h->encoded++;
     if (large_is(m)) large_keep(&h->large, &key, blob);

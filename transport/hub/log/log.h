@@ -54,6 +54,8 @@ void hub_log_subscribed(const struct hub *h, const struct hub_channel *c);
 
 /* The configured namespace of @channel; NULL: there is none, or its source has no such channel. */
 const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel);
+/* The time of day at which @m was published, since 1970. */
+uint64_t hub_msg_time_ms(const struct hub *h, const struct store_msg *m);
 /* The part of @channel that names its namespace, for error messages. */
 struct dun_slice hub_ns_name(const struct hub *h, struct dun_slice channel, bool *configured);
 

@@ -34,6 +34,18 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
     return source->ops->exists(source, channel, &positions) ? ns : NULL;
 }
 
+uint64_t hub_msg_time_ms(const struct hub *h, const struct store_msg *m)
+{
+    struct dun_slice channel = store_msg_origin(m);
+    int64_t lag_ms = store_lag_ms(h->store, store_group_of(channel, h->options->group_count));
+    if (lag_ms == 0) return m->time_ms;
+    bool configured;
+    const struct hub_namespace *ns = ns_of(h, hub_ns_name(h, channel, &configured));
+    bool has_stamp =
+        !configured || ns->source == HUB_SOURCE_CLUSTER; /* Kafka's has a time of day */
+    return m->time_ms + (has_stamp ? (uint64_t)lag_ms : 0);
+}
+
 static bool channel_eq(const struct dun_map_node *node, const void *key)
 {
     const struct hub_channel *c = DUN_CONTAINER(node, struct hub_channel, node);

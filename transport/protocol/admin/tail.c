@@ -32,9 +32,9 @@ static void end_tail(struct session *s, const char *why)
 }
 
 /* The payload goes as text, so that it can be cut, and the page does not round its numbers. */
-static void write_message(const struct hub_encoding *by, const struct store_msg *m,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void write_message(const struct hub_encoding *by, const struct hub *h,
+                          const struct store_msg *m, const struct store_msg *before, uint64_t epoch,
+                          bool history, struct dun_buf *out)
 {
     (void)by;
     (void)before;
@@ -49,7 +49,7 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
     if (pattern_in_tree(name) ? pattern_is(name) : m->is_alias)
         json_obj_text(&o, "channel", store_msg_origin(m));
     json_obj_u64(&o, "offset", history ? m->seq : 0);
-    json_obj_u64(&o, "time", m->time_ms);
+    json_obj_u64(&o, "time", hub_msg_time_ms(h, m));
     json_obj_u64_always(&o, "bytes", payload_bytes(m->data).len);
     if (!payload_is_binary(m->data)) json_obj_text(&o, "text", text);
     json_obj_bool(&o, "cut", text.len < m->data.len);

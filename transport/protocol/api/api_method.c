@@ -230,7 +230,7 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
         api_call_error(s, cmd_error_of(e), explain_history_error(e));
     } else {
         char epoch[SUB_EPOCH_MAX];
-        struct cmd_publication *pubs = convert_publications(got->msgs, got->count);
+        struct cmd_publication *pubs = convert_publications(s->hub, got->msgs, got->count);
         struct cmd_history_result r = convert_history_result(got, pubs, epoch);
         api_write_history(api_call_body(s), &r);
         dun_free(pubs);

@@ -35,7 +35,7 @@ static const char *warning_of(const struct hub *h, const struct log_page *page,
     return ns == NULL ? "this namespace is not configured" : "this namespace has no last_value";
 }
 
-static void write_value(struct json_arr *values, const struct store_msg *m)
+static void write_value(const struct hub *h, struct json_arr *values, const struct store_msg *m)
 {
     char epoch[SUB_EPOCH_MAX];
     struct json_obj o = json_arr_object(values);
@@ -45,7 +45,7 @@ static void write_value(struct json_arr *values, const struct store_msg *m)
     json_obj_raw(&o, "tags", store_tags_text(store_msg_tags(m)));
     json_obj_u64(&o, "offset", m->seq);
     json_obj_str(&o, "epoch", epoch);
-    json_obj_u64(&o, "time", m->time_ms);
+    json_obj_u64(&o, "time", hub_msg_time_ms(h, m));
     json_obj_end(&o);
 }
 
@@ -60,7 +60,7 @@ static void write_result(const struct hub *h, struct dun_buf *b, const struct lo
         if (names_only)
             json_arr_text(&items, store_msg_origin(page->msgs[i]));
         else
-            write_value(&items, page->msgs[i]);
+            write_value(h, &items, page->msgs[i]);
     }
     json_arr_end(&items);
     if (page->position.partial) values_request_write_cursor(&cursor, rest);

@@ -134,7 +134,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     sub_reply_holds(sub, st, count == st->count);
-    struct cmd_publication *pubs = convert_publications(st->msgs, count);
+    struct cmd_publication *pubs = convert_publications(s->hub, st->msgs, count);
     for (uint32_t i = 0; i < count; i++) {
         pubs[i].as_text = r.delta;
         if (sub_wants(sub, st->msgs[i])) pubs[r.publication_count++] = pubs[i];
@@ -399,7 +399,7 @@ static void write_history(struct session *s, uint32_t id, const struct history *
     char epoch[SUB_EPOCH_MAX];
     for (uint32_t i = 0; i < got->count; i++) {
         shown[i] = shown_message(got->msgs[i], json);
-        pubs[i] = convert_publication(shown[i], true);
+        pubs[i] = convert_publication(shown[i], true, hub_msg_time_ms(s->hub, shown[i]));
         suited = suited && !(json && payload_is_binary(shown[i]->data));
     }
     struct cmd_history_result r = convert_history_result(got, pubs, epoch);

@@ -53,13 +53,13 @@ static void write_joined(const struct hub_encoding *by, struct dun_slice channel
 
 static void write_publication(const struct hub_encoding *by, const struct store_msg *stored,
                               const struct store_msg *before, struct dun_slice epoch, bool history,
-                              struct dun_buf *out)
+                              uint64_t time_ms, struct dun_buf *out)
 {
     const struct centrifuge_encoding *e = DUN_CONTAINER(by, const struct centrifuge_encoding, hub);
     const struct store_msg *m = shown_message(stored, !e->framing->codec->binary);
     struct cmd_push p = {.type = CMD_PUSH_PUBLICATION,
                          .channel = dun_slice(m->channel, m->channel_len),
-                         .publication = convert_publication(m, history)};
+                         .publication = convert_publication(m, history, time_ms)};
     struct dun_buf delta = {0};
     p.publication.epoch = epoch;
     bool suits = e->framing->codec->binary || !payload_is_binary(m->data);
@@ -75,18 +75,19 @@ static void write_publication(const struct hub_encoding *by, const struct store_
 }
 
 /* The client knows the epoch from the answer to its subscribe. */
-static void write_message(const struct hub_encoding *by, const struct store_msg *m,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void write_message(const struct hub_encoding *by, const struct hub *h,
+                          const struct store_msg *m, const struct store_msg *before, uint64_t epoch,
+                          bool history, struct dun_buf *out)
 {
     (void)epoch;
-    write_publication(by, m, before, dun_slice("", 0), history, out);
+    write_publication(by, m, before, dun_slice("", 0), history, hub_msg_time_ms(h, m), out);
 }
 
+/* Such a message is Kafka's, so it has the time of day. */
 static void write_with_epoch(const struct hub_encoding *by, const struct store_msg *m,
                              struct dun_slice epoch, struct dun_buf *out)
 {
-    write_publication(by, m, NULL, epoch, true, out);
+    write_publication(by, m, NULL, epoch, true, m->time_ms, out);
 }
 
 /* Each encoding needs an address of its own, by which sessions share the bytes of a message. */

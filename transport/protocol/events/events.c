@@ -124,9 +124,9 @@ static void write_shown(enum events_form form, struct dun_slice channel, const s
     write_event(out, form, id, "", &data);
 }
 
-static void write_message(const struct hub_encoding *by, const struct store_msg *m,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void write_message(const struct hub_encoding *by, const struct hub *,
+                          const struct store_msg *m, const struct store_msg *before, uint64_t epoch,
+                          bool history, struct dun_buf *out)
 {
     const struct store_msg *shown = shown_message(m, true);
     enum events_form form = (enum events_form)(by - encodings);

@@ -23,17 +23,17 @@ static struct mqtt_delivery plain_delivery(const struct mqtt_message *m)
         .topic = m->topic, .forwarded = m->properties, .payload_len = m->payload.len};
 }
 
-static void write_payload(const struct hub_encoding *by, const struct store_msg *m,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void write_payload(const struct hub_encoding *by, const struct hub *,
+                          const struct store_msg *m, const struct store_msg *before, uint64_t epoch,
+                          bool history, struct dun_buf *out)
 {
     (void)by, (void)before, (void)epoch, (void)history;
     dun_buf_slice(out, mqtt_stored_of(m).message.payload);
 }
 
-static void write_plain_packet(const struct hub_encoding *by, const struct store_msg *m,
-                               const struct store_msg *before, uint64_t epoch, bool history,
-                               struct dun_buf *out)
+static void write_plain_packet(const struct hub_encoding *by, const struct hub *,
+                               const struct store_msg *m, const struct store_msg *before,
+                               uint64_t epoch, bool history, struct dun_buf *out)
 {
     const struct packet_encoding *e = (const struct packet_encoding *)by;
     struct mqtt_message message = mqtt_stored_of(m).message;

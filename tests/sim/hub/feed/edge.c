@@ -113,7 +113,8 @@ static void voter_step(struct model *m, uint32_t i)
     const struct fx *f = peer_hub(m->peers[i])->ops.ctx;
     v->core.host.now_ms = f->now_ms;
     atomic_store(&v->loop.feed_health.starved, peer_is_starved(m->peers[i]));
-    edge_server_set(s, true, true, true, &(struct edge_state){.clock_ms = f->wall_ms});
+    fake_host_set_clocks(&v->core, f->wall_ms);
+    edge_server_set(s, true, true, true, &(struct edge_state){});
     if (!one_in(m, 3)) take_core_inbox(v, peer_core_inbox(m->peers[i]), !m->calm && one_in(m, 100));
     if (!one_in(m, 3)) commit_barriers(m->edge, v);
     edge_server_tick(s);

@@ -279,7 +279,8 @@ static void core_step(struct peer *p)
     struct peer *other = m->peers[(p->index + 1) % PEERS];
     struct edge_server *s = p->core.server;
     p->core.host.now_ms = m->now_ms;
-    edge_server_set(s, true, true, m->edge != NULL, &(struct edge_state){.clock_ms = m->wall_ms});
+    fake_host_set_clocks(&p->core, m->wall_ms);
+    edge_server_set(s, true, true, m->edge != NULL, &(struct edge_state){});
     if (!m->calm && one_in(m, 100)) p->stalled_until = m->step + below(m, 50);
     bool copies = !m->calm && other->applied > p->applied && one_in(m, m->mix.snapshot);
     if (copies && m->mix.drop != 0 && one_in(m, 3))

@@ -252,6 +252,17 @@ static uint64_t host_applied(const struct edge_host *h, uint32_t group)
     return fake_of(h)->applied[group];
 }
 
+static uint64_t host_time(const struct edge_host *h)
+{
+    return h->wall_ms;
+}
+
+void fake_host_set_clocks(struct fake_host *f, uint64_t clock_ms)
+{
+    for (uint32_t g = 0; g < f->host.group_count; g++)
+        f->clocks_ms[g] = clock_ms;
+}
+
 static const struct edge_host_ops host_ops = {.send = host_send,
                                               .hang_up = host_hang_up,
                                               .cast = host_cast,
@@ -268,7 +279,8 @@ static const struct edge_host_ops host_ops = {.send = host_send,
                                               .barrier = host_barrier,
                                               .change = host_change,
                                               .applied = host_applied,
-                                              .clock = host_clock};
+                                              .clock = host_clock,
+                                              .time = host_time};
 
 void fake_host_init(struct fake_host *f, const struct edge_host *config)
 {

@@ -56,7 +56,8 @@ struct fake_host {
 void fake_host_init(struct fake_host *f, const struct edge_host *config);
 void fake_host_deinit(struct fake_host *f);
 void fake_host_add_voter(struct fake_host *f, const char *name);
-void fake_host_serve(struct fake_host *f, bool ready); /* opens its logs to edges */
+void fake_host_set_clocks(struct fake_host *f, uint64_t clock_ms); /* of all groups */
+void fake_host_serve(struct fake_host *f, bool ready);             /* opens its logs to edges */
 void fake_host_check(const struct fake_host *f);
 
 /* The oldest one, which the caller frees; NULL: there is none. */

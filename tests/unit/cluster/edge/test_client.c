@@ -214,8 +214,8 @@ static void a_frame_that_no_voter_sends_makes_the_edge_leave(void **state)
 static void the_voters_state_and_clock_reach_the_edge(void **state)
 {
     (void)state;
-    struct edge_state sent = {.clock_ms = 5000,
-                              .era_ms = 77,
+    fake_host_set_clocks(&near, 5000);
+    struct edge_state sent = {.era_ms = 77,
                               .keys_full = true,
                               .changing = true,
                               .groups_done = 2,
@@ -237,7 +237,6 @@ static void set_clocks(uint64_t first_ms, uint64_t second_ms)
 {
     near.clocks_ms[0] = first_ms;
     near.clocks_ms[1] = second_ms;
-    edge_server_set(near.server, true, true, true, &(struct edge_state){.clock_ms = second_ms});
     tick(EDGE_BEAT_MS);
 }
 
@@ -246,11 +245,11 @@ static void an_edge_knows_each_groups_clock_while_they_differ(void **state)
     (void)state;
     set_clocks(5000, 905000);
     EXPECT(round_trip(), "CLOCKS");
-    assert_int_equal(edge_client_clock(edge.client, 0), 5000 + EDGE_BEAT_MS);
-    assert_int_equal(edge_client_clock(edge.client, 1), 905000 + EDGE_BEAT_MS);
+    assert_int_equal(edge_client_clock(edge.client, 0), 5000);
+    assert_int_equal(edge_client_clock(edge.client, 1), 905000);
     set_clocks(905900, 906000);
     EXPECT(round_trip(), "");
-    assert_int_equal(edge_client_clock(edge.client, 0), 906000 + EDGE_BEAT_MS);
+    assert_int_equal(edge_client_clock(edge.client, 0), 906000);
 }
 
 static void a_node_can_be_its_own_voter(void **state)

@@ -1,5 +1,4 @@
-/* tests/unit/cluster/vsr/test_vsr_clock.c: a group's clock does not follow a wall clock that is
- * set. */
+/* tests/unit/cluster/vsr/test_vsr_clock.c: which readings and wall clocks move a group's clock. */
 #include "tests/unit/cluster/vsr/vsr_one.h"
 
 static uint64_t submit_at(struct one *o, uint64_t now_ms, uint64_t wall_ms)
@@ -29,74 +28,50 @@ static struct one *primary_after(uint64_t time_ms)
     return o;
 }
 
-static void a_wall_clock_that_is_off_turns_it_by_a_64th_at_most(void **state)
+static void no_wall_clock_moves_it_while_it_runs(void **state)
 {
     (void)state;
     static const int64_t off_ms[] = {-360000, 360000, 100LL * 24 * 3600 * 1000};
     for (size_t i = 0; i < DUN_COUNT(off_ms); i++) {
-        const uint64_t start = 1700000000000u;
+        const uint64_t start = 1700000000000U;
         struct one *o = primary_after(start);
-        uint64_t now = o->shared.now_ms, last = start;
-        for (uint64_t ms = 1; ms <= 64; ms++) { /* often: the rests of the division add up */
-            uint64_t t = submit_at(o, now + ms, start + ms + (uint64_t)off_ms[i]);
-            assert_true(t >= last);
-            last = t;
-        }
-        assert_int_equal(last, start + 64 + (off_ms[i] < 0 ? (uint64_t)-1 : 1));
-        assert_int_equal(submit_at(o, now + 6464, start + 6464 + (uint64_t)off_ms[i]),
-                         start + 6464 + (off_ms[i] < 0 ? (uint64_t)-101 : 101));
+        assert_int_equal(submit_at(o, o->shared.now_ms + 6400, start + 6400 + (uint64_t)off_ms[i]),
+                         start + 6400);
         one_destroy(o);
     }
 }
 
-static void the_first_message_after_an_hour_does_not_set_it_back(void **state)
-{
-    (void)state;
-    struct one *o = primary_after(1700000000000U);
-    o->shared.wall_ms = vsr_clock(&o->v) - 360000;
-    for (uint32_t beat = 0; beat < 3600 * 5 + 4; beat++) {
-        o->shared.now_ms += 200;
-        o->shared.wall_ms += 200;
-        vsr_tick(&o->v);
-    }
-    uint64_t told_ms = vsr_clock(&o->v);
-    assert_in_range(told_ms - submit_at(o, o->shared.now_ms, o->shared.wall_ms), 1, 20);
-    one_destroy(o);
-}
-
-static void it_meets_the_wall_clock_and_stays_with_it(void **state)
-{
-    (void)state;
-    const uint64_t start = 1700000000000u;
-    struct one *o = primary_after(start);
-    uint64_t now = o->shared.now_ms;
-    assert_int_equal(submit_at(o, now + 6400, start + 6400 + 30), start + 6400 + 30);
-    assert_int_equal(submit_at(o, now + 12800, start + 12800 + 30), start + 12800 + 30);
-    one_destroy(o);
-}
-
-static void a_backup_follows_the_primarys_clock_but_not_to_before_the_log(void **state)
+static void a_backup_follows_a_primary_that_has_its_log(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
     struct vsr_view view = one_backup(o);
     one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
-    one_entries(o, 1, 1);
+    one_entries(o, 1, 2);
     assert_int_equal(one_recv(o, 1), DUN_OK);
     uint64_t entry = o->shared.wall_ms;
     assert_int_equal(vsr_clock(&o->v), entry);
     static const struct {
         uint32_t from;
-        int64_t says, then;
-    } steps[] = {{1, 5000, 5000}, {1, 4990, 4990}, {2, 9000, 4990}, {1, -10, 0}};
+        uint64_t head, delay_max, says, then;
+    } steps[] = {{1, 2, 0, 5000, 5000},
+                 {1, 2, 20, 4990, 5000}, /* the packet's delay explains that */
+                 {1, 2, 20, 3000, 3020},
+                 {2, 2, 0, 9000, 3020},
+                 {1, 1, 0, 9000, 3020}}; /* it is from before our last entry */
     for (size_t i = 0; i < DUN_COUNT(steps); i++) {
-        one_frame(o, WIRE_STATE, VSR_NORMAL, view)->clock_ms = entry + (uint64_t)steps[i].says;
-        o->in.head = 1;
+        one_frame(o, WIRE_STATE, VSR_NORMAL, view)->clock_ms = entry + steps[i].says;
+        o->in.head = steps[i].head;
+        o->shared.echo_ms = o->shared.now_ms - steps[i].delay_max;
         assert_int_equal(one_recv(o, steps[i].from), DUN_OK);
-        assert_int_equal(vsr_clock(&o->v), entry + (uint64_t)steps[i].then);
+        assert_int_equal(vsr_clock(&o->v), entry + steps[i].then);
     }
     o->shared.now_ms += 70; /* idle: it goes on by itself */
-    assert_int_equal(vsr_clock(&o->v), entry + 70);
+    assert_int_equal(vsr_clock(&o->v), entry + 3090);
+    one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
+    one_entries(o, 3, 1);
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    assert_int_equal(vsr_clock(&o->v), entry);
     one_destroy(o);
 }
 
@@ -115,24 +90,6 @@ static void it_comes_with_the_log_after_a_quiet_time(void **state)
     one_destroy(o);
 }
 
-/* The first primary's STATE from before the second entry arrives late. */
-static void a_provisional_clock_does_not_move_an_established_one(void **state)
-{
-    (void)state;
-    struct one *o = one_create(3);
-    struct vsr_view view = one_backup(o);
-    one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
-    one_entries(o, 1, 2);
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    for (uint64_t head = 1; head <= 2; head++) {
-        one_frame(o, WIRE_STATE, VSR_NORMAL, view)->clock_ms = o->shared.wall_ms + 360000;
-        o->in.head = head;
-        assert_int_equal(one_recv(o, 1), DUN_OK);
-        assert_int_equal(vsr_clock(&o->v), o->shared.wall_ms + (head == 1 ? 0 : 360000));
-    }
-    one_destroy(o);
-}
-
 /* We are a backup that has committed @head entries, and has started from its files. */
 static struct one *restarted_with(uint32_t head)
 {
@@ -140,62 +97,92 @@ static struct one *restarted_with(uint32_t head)
     one_frame(o, WIRE_PREPARE, VSR_NORMAL, one_backup(o))->commit = head;
     one_entries(o, 1, head);
     assert_int_equal(one_recv(o, 1), DUN_OK);
-    o->v.clock_unsure = true;
+    o->v.clock.unsure = true;
+    o->v.clock.lag_ms = 0;
     return o;
 }
 
-/* Voter 1, with @head entries of our last view, votes for the next view that we lead. */
-static struct wire_frame *vote(struct one *o, enum wire_type type, uint64_t head, uint64_t clock_ms)
+static void set_wall(struct one *o, uint32_t slot, uint64_t wall_ms)
 {
-    struct wire_frame *f = one_frame(o, type, VSR_VIEW_CHANGE, one_view(o, o->v.log_view.num, 0));
+    walls_note(&o->shared.walls, slot, wall_ms, o->shared.now_ms, o->shared.now_ms);
+}
+
+/* Voter 1, with @head entries of our last view, votes for the next view that we lead. */
+static void vote(struct one *o, uint64_t head, struct vsr_reading r)
+{
+    struct wire_frame *f =
+        one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, one_view(o, o->v.log_view.num, 0));
+    o->shared.sent_wall_ms = 1600000000000U; /* any will do */
     f->log_view = o->v.log_view;
     f->head = f->commit = head;
-    f->clock_ms = clock_ms;
-    return f;
+    f->clock_unsure = r.unsure;
+    f->clock_ms = r.unsure ? o->shared.sent_wall_ms - (uint64_t)r.lag_ms : r.ms;
+    f->clock_floor_ms = r.unsure ? r.ms : 0;
+    assert_int_equal(one_recv(o, 1), DUN_OK);
 }
 
-static void a_provisional_clock_does_not_tell_the_downtime(void **state)
+static void a_new_primary_adds_the_downtime_that_a_quorum_has_reached(void **state)
 {
     (void)state;
-    struct one *o = restarted_with(3);
-    vote(o, WIRE_STATE, 1, o->shared.wall_ms + 360000);
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    assert_true(vsr_is_primary(&o->v) && !o->v.clock_unsure);
-    assert_int_equal(vsr_clock(&o->v), o->shared.wall_ms);
-    one_destroy(o);
-}
-
-static void a_provisional_clock_that_is_right_outlasts_old_entries(void **state)
-{
-    (void)state;
-    struct one *o = restarted_with(1);
-    o->shared.now_ms += 600000;
-    uint64_t time_ms = vsr_clock(&o->v);
-    vote(o, WIRE_STATE, 3, time_ms)->clock_unsure = true;
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    vote(o, WIRE_NEW_STATE, 3, time_ms)->clock_unsure = true;
-    one_entries(o, 2, 2);
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    assert_true(vsr_is_primary(&o->v) && !o->v.clock_unsure);
-    assert_int_equal(vsr_clock(&o->v), time_ms);
-    one_destroy(o);
-}
-
-static void one_voters_stored_clock_counts_but_its_guess_does_not(void **state)
-{
-    (void)state;
-    for (uint64_t head = 1; head <= 3; head += 2) {
+    static const struct {
+        uint64_t head;
+        struct vsr_reading other; /* the times count from our clock */
+        uint64_t then_ms;
+    } cases[] = {{3, {0, 0, true}, 60000},        {3, {0, -5000, true}, 60000},
+                 {3, {0, 5000, true}, 55000},     /* the largest lag counts */
+                 {3, {70000, 0, true}, 70000},    /* and the highest reading */
+                 {3, {5000, 0, false}, 5000},     /* its clock has run on */
+                 {2, {70000, 5000, true}, 60000}, /* its log lacks a part of ours */
+                 {2, {70000, 0, false}, 60000}};
+    for (size_t i = 0; i < DUN_COUNT(cases); i++) {
         struct one *o = restarted_with(3);
         uint64_t time_ms = vsr_clock(&o->v);
-        struct wire_frame *f = vote(o, WIRE_STATE, head, time_ms + 360000);
-        f->clock_unsure = true;
-        f->clock_floor_ms = time_ms + 5000;
-        assert_int_equal(one_recv(o, 1), DUN_OK);
-        assert_true(vsr_is_primary(&o->v) && !o->v.clock_unsure);
-        bool is_provisional = head == 1;
-        assert_int_equal(vsr_clock(&o->v), time_ms + (is_provisional ? 0 : 5000));
+        struct vsr_reading other = cases[i].other;
+        other.ms += time_ms;
+        set_wall(o, 0, time_ms + 900000);
+        set_wall(o, 1, time_ms + 60000);
+        set_wall(o, 2, time_ms - 900000);
+        vote(o, cases[i].head, other);
+        assert_true(vsr_is_primary(&o->v) && !o->v.clock.unsure);
+        assert_int_equal(vsr_clock(&o->v), time_ms + cases[i].then_ms);
         one_destroy(o);
     }
+}
+
+static void a_view_waits_ten_seconds_for_the_third_of_two_clocks_that_differ(void **state)
+{
+    (void)state;
+    for (int comes = 0; comes <= 1; comes++) {
+        struct one *o = restarted_with(3);
+        uint64_t time_ms = vsr_clock(&o->v);
+        set_wall(o, 0, time_ms + 60000);
+        set_wall(o, 1, time_ms);
+        vote(o, 3, (struct vsr_reading){time_ms, 0, true});
+        struct vsr_view view = o->v.view;
+        o->shared.now_ms += 9000;
+        one_tick(o);
+        assert_true(o->v.status == VSR_VIEW_CHANGE && vsr_view_cmp(o->v.view, view) == 0);
+        if (comes) set_wall(o, 2, time_ms + 69000);
+        o->shared.now_ms += comes ? 0 : 1000;
+        one_tick(o);
+        assert_true(vsr_is_primary(&o->v));
+        assert_int_equal(vsr_clock(&o->v), time_ms + (comes ? 69000 : 10000));
+        one_destroy(o);
+    }
+}
+
+static void the_lag_is_behind_a_time_that_a_quorum_has_not_passed(void **state)
+{
+    (void)state;
+    struct one *o = primary_after(1700000000000U);
+    uint64_t time_ms = vsr_clock(&o->v);
+    set_wall(o, 0, time_ms - 600000);
+    assert_int_equal(vsr_clock_lag(&o->v), JOURNAL_LAG_UNKNOWN);
+    set_wall(o, 1, time_ms + 600000);
+    assert_int_equal(vsr_clock_lag(&o->v), 600000);
+    set_wall(o, 2, time_ms + 7);
+    assert_int_equal(vsr_clock_lag(&o->v), 7);
+    one_destroy(o);
 }
 
 static void a_restarted_backup_is_not_current_before_it_knows_the_time(void **state)
@@ -219,15 +206,12 @@ static void a_restarted_backup_is_not_current_before_it_knows_the_time(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_wall_clock_that_is_off_turns_it_by_a_64th_at_most),
-        cmocka_unit_test(the_first_message_after_an_hour_does_not_set_it_back),
-        cmocka_unit_test(it_meets_the_wall_clock_and_stays_with_it),
-        cmocka_unit_test(a_backup_follows_the_primarys_clock_but_not_to_before_the_log),
+        cmocka_unit_test(no_wall_clock_moves_it_while_it_runs),
+        cmocka_unit_test(a_backup_follows_a_primary_that_has_its_log),
         cmocka_unit_test(it_comes_with_the_log_after_a_quiet_time),
-        cmocka_unit_test(a_provisional_clock_does_not_move_an_established_one),
-        cmocka_unit_test(a_provisional_clock_does_not_tell_the_downtime),
-        cmocka_unit_test(a_provisional_clock_that_is_right_outlasts_old_entries),
-        cmocka_unit_test(one_voters_stored_clock_counts_but_its_guess_does_not),
+        cmocka_unit_test(a_new_primary_adds_the_downtime_that_a_quorum_has_reached),
+        cmocka_unit_test(a_view_waits_ten_seconds_for_the_third_of_two_clocks_that_differ),
+        cmocka_unit_test(the_lag_is_behind_a_time_that_a_quorum_has_not_passed),
         cmocka_unit_test(a_restarted_backup_is_not_current_before_it_knows_the_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

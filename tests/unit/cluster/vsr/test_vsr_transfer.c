@@ -305,13 +305,13 @@ static void a_snapshot_ahead_of_the_log_is_taken_over(void **state)
     one_destroy(o);
 }
 
-static void a_snapshot_replaces_a_provisional_clock(void **state)
+static void a_snapshot_sets_a_later_clock_back(void **state)
 {
     (void)state;
     struct one *o = one_create(5);
     struct dun_buf bytes = {0};
     struct vsr_view view = backup_with_a_hole(o);
-    vsr_clock_follow(&o->v, o->shared.wall_ms + 360000);
+    vsr_clock_entry(&o->v, o->shared.wall_ms + 360000, false);
     snapshot_of_three(o, view, &bytes);
     assert_int_equal(one_recv(o, 1), DUN_OK);
     one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view)->commit = 3;
@@ -546,7 +546,7 @@ int main(void)
         cmocka_unit_test(what_was_acknowledged_outlives_a_snapshot_that_comes_late),
         cmocka_unit_test(the_log_is_given_when_the_link_has_room),
         cmocka_unit_test(a_snapshot_ahead_of_the_log_is_taken_over),
-        cmocka_unit_test(a_snapshot_replaces_a_provisional_clock),
+        cmocka_unit_test(a_snapshot_sets_a_later_clock_back),
         cmocka_unit_test(a_snapshot_that_does_not_restore_is_reported_and_changes_nothing),
         cmocka_unit_test(the_log_is_given_a_packet_at_a_time),
         cmocka_unit_test(a_question_that_does_not_fit_is_answered_with_where_we_stand),

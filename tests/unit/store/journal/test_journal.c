@@ -139,7 +139,7 @@ static void complete_files_bring_back_everything_and_the_id(void **state)
     assert_true(dun_id_equal(journal_id(p.j), id) && !found.seed);
     assert_true(found.commit == 30 && found.head == 31 && dun_slice_is(found.state, "view 1"));
     assert_true(found.clock_ms <= p.now_ms - 5000); /* one wall clock expires nothing */
-    assert_true(found.clock_ms + found.down_ms + 2 * (uint64_t)JOURNAL_COMMIT_MS >= p.now_ms);
+    assert_true(found.clock_ms + 2 * (uint64_t)JOURNAL_COMMIT_MS >= p.now_ms - 5000);
     assert_int_equal(store_digest(p.config.store, 1), digest);
     finish(&p);
 }
@@ -193,12 +193,12 @@ static void an_idle_group_keeps_its_clock_and_gains_no_downtime(void **state)
         assert_int_equal(try_open(&p), DUN_OK);
         assert_false(store_has_messages(p.config.store, 0));
         assert_int_equal(journal_found(p.j, 0).clock_ms, true_ms);
-        assert_int_equal(journal_found(p.j, 0).down_ms, 0);
+        assert_int_equal(journal_found(p.j, 0).lag_ms, 0);
         finish(&p);
     }
 }
 
-static void a_first_clock_that_is_set_back_does_not_return(void **state)
+static void a_clock_that_is_set_back_does_not_return(void **state)
 {
     (void)state;
     struct peer p = {.config.always = true, .now_ms = 1000};
@@ -208,6 +208,7 @@ static void a_first_clock_that_is_set_back_does_not_return(void **state)
     settle(&p);
     prepare(&p, 0, "a", "2");
     journal_commit(p.j, 0, 1, MINUTE_MS);
+    journal_set_lag(p.j, 0, 59 * (int64_t)MINUTE_MS);
     settle(&p);
     crash(&p);
     assert_int_equal(try_open(&p), DUN_OK);
@@ -215,21 +216,27 @@ static void a_first_clock_that_is_set_back_does_not_return(void **state)
     finish(&p);
 }
 
-static void a_wall_clock_that_was_not_set_ages_nothing(void **state)
+static void an_idle_groups_lag_is_written_when_it_has_moved(void **state)
 {
     (void)state;
-    const uint64_t true_ms = 1700000000000;
-    struct peer p = {.config.always = true};
-    start(&p, JOURNAL_EMPTY);
-    publish(&p, 0, "a", "1");
-    journal_commit(p.j, 0, 1, true_ms);
-    settle(&p);
-    crash(&p);
-    p.now_ms = true_ms + MINUTE_MS;
-    assert_int_equal(try_open(&p), DUN_OK);
-    assert_int_equal(journal_found(p.j, 0).clock_ms, true_ms);
-    assert_int_equal(journal_found(p.j, 0).down_ms, p.now_ms - true_ms);
-    finish(&p);
+    static const struct {
+        int64_t set_ms, found_ms;
+    } cases[] = {
+        {400, 0}, {-400, 0}, {600, 600}, {-600, -600}, {JOURNAL_LAG_UNKNOWN, JOURNAL_LAG_UNKNOWN}};
+    for (size_t i = 0; i < DUN_COUNT(cases); i++) {
+        struct peer p = {.config.always = true, .now_ms = 1000};
+        start(&p, JOURNAL_EMPTY);
+        publish(&p, 0, "a", "1");
+        settle(&p);
+        journal_set_lag(p.j, 0, cases[i].set_ms);
+        p.now_ms += JOURNAL_COMMIT_MS;
+        assert_int_equal(journal_due(p.j, p.now_ms, p.now_ms), cases[i].found_ms != 0);
+        settle(&p);
+        crash(&p);
+        assert_int_equal(try_open(&p), DUN_OK);
+        assert_int_equal(journal_found(p.j, 0).lag_ms, cases[i].found_ms);
+        finish(&p);
+    }
 }
 
 static void nothing_is_reported_before_it_is_synced(void **state)
@@ -817,8 +824,8 @@ int main(void)
         cmocka_unit_test(complete_files_bring_back_everything_and_the_id),
         cmocka_unit_test(expired_messages_in_the_log_evict_no_valid_ones),
         cmocka_unit_test(an_idle_group_keeps_its_clock_and_gains_no_downtime),
-        cmocka_unit_test(a_first_clock_that_is_set_back_does_not_return),
-        cmocka_unit_test(a_wall_clock_that_was_not_set_ages_nothing),
+        cmocka_unit_test(a_clock_that_is_set_back_does_not_return),
+        cmocka_unit_test(an_idle_groups_lag_is_written_when_it_has_moved),
         cmocka_unit_test(nothing_is_reported_before_it_is_synced),
         cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),
         cmocka_unit_test(every_flipped_bit_cut_and_missing_file_is_damage),

@@ -50,9 +50,9 @@ static void say(struct session *s, const char *format, ...)
     }
 }
 
-static void line_message(const struct hub_encoding *by, const struct store_msg *m,
-                         const struct store_msg *before, uint64_t epoch, bool history,
-                         struct dun_buf *out)
+static void line_message(const struct hub_encoding *by, const struct hub *,
+                         const struct store_msg *m, const struct store_msg *before, uint64_t epoch,
+                         bool history, struct dun_buf *out)
 {
     (void)by;
     (void)before;
@@ -63,12 +63,12 @@ static void line_message(const struct hub_encoding *by, const struct store_msg *
                    history ? (unsigned)m->seq : 0, (int)m->data.len, (const char *)m->data.data);
 }
 
-static void frame_message(const struct hub_encoding *by, const struct store_msg *m,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void frame_message(const struct hub_encoding *by, const struct hub *h,
+                          const struct store_msg *m, const struct store_msg *before, uint64_t epoch,
+                          bool history, struct dun_buf *out)
 {
     size_t start = proto_ws_begin_message(out);
-    line_message(by, m, before, epoch, history, out);
+    line_message(by, h, m, before, epoch, history, out);
     out->len--; /* a frame needs no line feed */
     proto_ws_end_message(out, start, WS_TEXT, false);
 }
