@@ -121,10 +121,13 @@ static int report_failure(const struct server_api *a, const char *key, int statu
     struct dun_buf text = {0};
     if (a->http.status == 401 && status == EXIT_REFUSED && !a->s->json)
         return args_fail(status, "pub: %s", a->why);
-    if (a->http.status == 400 && a->reply.len == 0 && status == EXIT_REFUSED && !a->s->json)
-        return args_fail(
-            status, "pub: not published: %s answers HTTP 400; if that port has TLS, write https://",
-            a->http.url);
+    /* With 502 to 504, a proxy speaks for a peer. */
+    bool is_no_peer = a->http.e == DUN_OK && a->reply.len == 0 && a->http.status < 502;
+    if (is_no_peer && status == EXIT_REFUSED && !a->s->json)
+        return args_fail(status,
+                         "pub: not published: %s answers HTTP %d; is it a peer's client port?%s",
+                         a->http.url, a->http.status,
+                         a->http.status == 400 ? " If that has TLS, write https://" : "");
     if (a->http.e != DUN_OK)
         json_write_string(&text, dun_slice_str(a->http.why));
     else if (a->reply.len == 0) /* a proxy's page */

@@ -396,6 +396,17 @@ story('a /status without a verdict is no ground for any advice', async () => {
   peer.close();
 });
 
+story('pub names a server that is no peer', async () => {
+  for (const status of [200, 404, 501]) {
+    const server = createServer((req, res) => res.writeHead(status).end('<html></html>')).unref();
+    await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+    const it = await tool('pub', 'news', '1', '--server', `127.0.0.1:${server.address().port}`);
+    assert.equal(it.status, 1);
+    assert.match(it.stderr, new RegExp(`answers HTTP ${status}; is it a peer's client port\\?`));
+    server.close();
+  }
+});
+
 story('pub says when the outcome is unknown, and how to repeat the publish', async () => {
   const unknown = '{"error":{"code":1000,"message":"outcome unknown"}}';
   const answers = [
