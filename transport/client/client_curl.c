@@ -45,7 +45,7 @@ struct client_connection {
 
 /* ---- the end of an exchange ---- */
 
-/* libcurl's own text may quote a proxy's URL with its password, so it is not used with a proxy. */
+/* libcurl's own text may quote a proxy's URL with its password, so with a proxy it is mostly left out. */
 static const char *explain(struct client_connection *c, CURLcode code)
 {
     long tunnel_status = 0, error = 0;
@@ -71,6 +71,12 @@ static const char *explain(struct client_connection *c, CURLcode code)
     if (c->connect_to != NULL && c->error[0] != '\0') return c->error;
     (void)curl_easy_getinfo(c->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
     (void)curl_easy_getinfo(c->easy, CURLINFO_OS_ERRNO, &error);
+    if (code == CURLE_COULDNT_CONNECT &&
+        error != 0) { /* This text says whether it was the proxy. */
+        (void)snprintf(c->tls.why, sizeof c->tls.why, "%s (%.200s)", uv_strerror((int)-error),
+                       c->error);
+        return c->tls.why;
+    }
     if (tunnel_status < 300)
         return error != 0 ? uv_strerror((int)-error) : curl_easy_strerror(code);
     (void)snprintf(c->error, sizeof c->error, "the proxy responds with HTTP %ld", tunnel_status);

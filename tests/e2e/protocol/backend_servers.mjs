@@ -266,6 +266,7 @@ story('key sets come through https_proxy, and nothing else does', async (t) => {
   for (const [url, why] of [
     [`http://ann:hunter3@${address}`, /jwks_failed .*https_proxy.*the proxy responds with HTTP 407/],
     [`wrong://ann:hunter3@${address}`, /jwks_failed .*https_proxy/],
+    ['http://ann:hunter3@127.0.0.1:9', /jwks_failed .*https_proxy.*connection refused .*127\.0\.0\.1 port 9\b/],
   ]) {
     const peer = await start(named, variables(url));
     await peer.logged(why);
