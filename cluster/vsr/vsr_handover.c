@@ -211,8 +211,11 @@ bool vsr_handover(struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
     if (!vsr_is_primary(v) || v->sealing || vsr_copying(v)) return false;
-    if (!shared->draining && (shared->now_ms - v->entered_ms < v->handover_wait_ms ||
-                              vsr_handover_centre(v) != REPLICA_NONE))
+    /* The others would copy from a primary that keeps less, so its wait does not grow. */
+    bool holds_less = replica_in(shared->hold_less, shared->replicas.self);
+    uint64_t wait_ms = holds_less ? VSR_HANDOVER_WAIT_MS : v->handover_wait_ms;
+    if (!shared->draining &&
+        (shared->now_ms - v->entered_ms < wait_ms || vsr_handover_centre(v) != REPLICA_NONE))
         return false;
     uint32_t to = better_primary(v);
     if (to == REPLICA_NONE) return false;
