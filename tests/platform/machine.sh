@@ -11,6 +11,8 @@ machine_create() {
     minimal=$(debian_root "$1")
     rm -rf --one-file-system "$root"
     cp -a "$minimal" "$root"
+    # Debian's installer and images add this suite, and Debian 12 has Clang 22 only there.
+    echo "deb $(debian_mirror Debian-Security) $1-security main" >>"$root/etc/apt/sources.list"
 }
 
 # Gives the root this machine's way to the package registries, and a clone as /dunlin, with the uncommitted changes.
