@@ -101,17 +101,17 @@ storyWithPrevious('an upgrade under load, with edges, directories and a tree, an
   await expectAll(load.publisher, all);
   console.log(`${load.publisher.acked} messages, ${load.publisher.retries} tried again`);
 
-  // With all peers down at once, history can only come from the files.
-  for (const program of [dunlind, old.dunlind]) {
+  // With all peers down at once, history can only come from the files. The releases must agree on the downtime.
+  for (const olds of [0, 1, 2, 3]) {
     await cluster.killAll();
     for (const peer of voters) {
       const check = await run(old.dunlin, ['store', 'check', peer.dir]).exited;
       assert.equal(check.status, 0, check.stdout + check.stderr);
-      Object.assign(peer, { program, log: [] });
+      Object.assign(peer, { program: voters.indexOf(peer) < olds ? old.dunlind : dunlind, log: [] });
     }
     await startAll(voters);
     await Promise.all(voters.map(readItsFiles));
-    for (const channel of load.publisher.channels) await load.publisher.send(channel, `${program}-${channel}`, 0);
+    for (const channel of load.publisher.channels) await load.publisher.send(channel, `${olds}-${channel}`, 0);
     await expectAll(load.publisher, voters);
     await tree.expectLastValues(n1);
   }
