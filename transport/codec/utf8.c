@@ -4,15 +4,25 @@
 #include "base/assert.h"
 #include "base/text.h"
 
+/* Returns the end of the run of words from @at on that are all ASCII, or all not. */
+static size_t skip_words(struct dun_slice text, size_t at, bool ascii)
+{
+    for (uint64_t word; text.len - at >= sizeof word; at += sizeof word) {
+        memcpy(&word, text.data + at, sizeof word);
+        if (((word & 0x8080808080808080) == 0) != ascii) break;
+    }
+    return at;
+}
+
+/* Most texts are mostly ASCII, which the library would check a byte at a time. */
 bool utf8_valid(struct dun_slice text)
 {
-    /* Most texts are ASCII, which the library would check a byte at a time. */
-    size_t i = 0;
-    for (uint64_t eight; text.len - i >= sizeof eight; i += sizeof eight) {
-        memcpy(&eight, text.data + i, sizeof eight);
-        if ((eight & 0x8080808080808080) != 0) break;
+    for (size_t at = 0, end; (at = skip_words(text, at, true)) < text.len; at = end) {
+        end = skip_words(text, at, false);
+        if (text.len - end < sizeof(uint64_t)) end = text.len;
+        if (u8_check(text.data + at, end - at) != NULL) return false;
     }
-    return i == text.len || u8_check(text.data + i, text.len - i) == NULL;
+    return true;
 }
 
 size_t utf8_encode(uint32_t cp, uint8_t out[4])

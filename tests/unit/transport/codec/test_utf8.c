@@ -43,6 +43,12 @@ static void only_well_formed_sequences_are_valid(void **state)
         uint8_t *p = exact(dun_slice(t[i].text, t[i].len));
         ROW(i, utf8_valid(dun_slice(p, t[i].len)) == t[i].want);
         free(p);
+        /* The same in a longer text, which is read a word at a time. */
+        for (size_t at = 2; at < 40; at++) {
+            uint8_t text[44] = "é";
+            memcpy(text + at, t[i].text, t[i].len);
+            ROW(i, utf8_valid(dun_slice(text, sizeof text)) == t[i].want);
+        }
     }
 }
 
