@@ -127,7 +127,7 @@
     A peer holds more than one cluster key, so a [key rotation](../run/configuration.md#rotating-the-cluster-key) is
     unfinished.
 - code: clock_skew
-  meaning: The clocks of two voters, or of an edge and its voter, differ by more than 1 s.
+  meaning: The clocks of two voters, or of an edge and most voters, differ by more than 1 s.
 - code: zone_majority
   meaning: >-
     Peers run in three or more zones, but one zone holds at least half of the voters, so its outage would stop the
