@@ -82,7 +82,7 @@ static void count_key(struct reading *r, struct dun_slice kid, const char *why)
     utf8_for_log(kid, shown, sizeof shown);
     if (reports == REPORTS_MAX)
         snprintf(which, sizeof which, "key %u, and perhaps later ones,", r->seen);
-    else if (kid.len > 0)
+    else if (kid.len > 0 && strpbrk(shown, "\"\r\n") == NULL) /* Warnings have one line each. */
         snprintf(which, sizeof which, "key %u (kid %s)", r->seen, shown);
     else
         snprintf(which, sizeof which, "key %u", r->seen);
