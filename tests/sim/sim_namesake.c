@@ -40,6 +40,8 @@ void sim_namesake_gone(struct sim *s, struct sim_peer *p)
     for (uint32_t i = 0; i < s->o.voters && p->has_namesake; i++) {
         struct sim_peer *other = &s->peers[i];
         if (other == p || other->name_index != p->name_index) continue;
+        /* The frozen machine has outlived its namesake, and an era may have begun without it. */
+        s->forked |= other->replaced && other->had[0].member && sim_config_outcast(s, other);
         other->replaced = p->replaced = false;
         rename_peer(s, p, s->free_name);
     }
