@@ -20,6 +20,8 @@
         DUN_ASSERT(refused == CURLE_OK);                               \
     } while (0)
 
+enum { CODE_TOO_LARGE = 100 }; /* CURLE_TOO_LARGE, which headers before libcurl 8.6 lack */
+
 static const char HEAD_TOO_LARGE[] = "its answer has more than 64 headers, or 16 KiB of them";
 
 struct client_curl {
@@ -52,7 +54,8 @@ static const char *explain(struct client_connection *c, CURLcode code)
     if (c->refusal != NULL) return c->refusal;
     if (c->tls.why[0] != '\0') return c->tls.why;
     if (code == CURLE_OK && c->head_done && c->exchange->status >= 200) return NULL;
-    if (code == CURLE_OUT_OF_MEMORY && c->exchange->heard) /* its word for a line of 100 KiB */
+    /* These are its words for a line of 100 KiB. */
+    if ((code == CURLE_OUT_OF_MEMORY || (int)code == CODE_TOO_LARGE) && c->exchange->heard)
         return HEAD_TOO_LARGE;
     if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY)
         return "it does not speak HTTP; check the port, and http:// or https://";
