@@ -6,6 +6,7 @@
 #include "cluster/format.h"
 #include "store/deletion.h"
 #include "store/pattern.h"
+#include "store/sessions/event_time.h"
 #include "store/state_memory.h"
 
 enum {
@@ -201,8 +202,11 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
     /* An edge does not know the state, so its voter does this in admit_for_edge(). */
     if (submits->route == &route_to_primary)
         (void)store_state_stamp(submits->shared->store, group, &op.publish.options);
-    if (op.publish.options.fence.has_commands)
+    struct dun_buf info = {};
+    if (op.publish.options.fence.has_commands) {
         op.publish.options.fence.boot = submits->local->config.boot;
+        op.publish.info = event_time_info(submits->shared->store, group, &info);
+    }
     if (q->next - q->first == q->capacity) queue_grow(q);
     struct submit *p = slot(q, q->next);
     *p = (struct submit){
@@ -210,6 +214,7 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
         .id = {.origin_id = submits->local->origin_id, .number = q->next, .born_ms = op.born_ms},
         .deadline_ms = ev->now_ms + submits->local->config.submit_timeout_ms,
         .op = encode_op(submits, &op)};
+    dun_buf_deinit(&info);
     if (ev->submit.data.len > DUN_PAYLOAD_DEFAULT)
         p->deadline_ms += (ev->submit.data.len - DUN_PAYLOAD_DEFAULT) / 1024 * route.ms_per_kib;
     q->next++;

@@ -1,6 +1,7 @@
 /* store/sessions/clean.c: see the header. */
 #include "store/sessions/clean.h"
 
+#include "store/sessions/event_time.h"
 #include "store/sessions/route_table.h"
 #include "store/sessions/rules.h"
 #include "store/sessions/table.h"
@@ -101,12 +102,15 @@ bool store_sessions_clean(struct store *s, uint32_t group, const struct sessions
         named != NULL ? session_key_of(named).root : session_route_drop(unused, &commands);
 
     char name[DUN_CHANNEL_MAX];
+    struct dun_buf info = {};
     struct store_op publish = {.type = STORE_OP_PUBLISH,
                                .publish = {.channel = session_channel(root, 0, name),
                                            .data = dun_buf_view(&commands),
+                                           .info = event_time_info(s, group, &info),
                                            .options.fence.has_commands = true}};
     (void)store_state_stamp(s, group, &publish.publish.options);
     store_op_encode(&publish, op);
+    dun_buf_deinit(&info);
     dun_buf_deinit(&commands);
     return true;
 }

@@ -2,6 +2,7 @@
 #include "store/sessions/events.h"
 
 #include "store/envelope.h"
+#include "store/sessions/event_time.h"
 
 #include <inttypes.h>
 
@@ -49,7 +50,8 @@ static void publish_event(struct session_run *run, const struct session_record *
     write_member(&b, "client_id", key.client);
     write_member(&b, "peer", dun_slice_str(r->owner->peer));
     if (reason != NULL) write_member(&b, "reason", dun_slice_str(reason));
-    dun_buf_printf(&b, "\"time_ms\":%" PRIu64 "}", run->clock_ms);
+    dun_buf_printf(&b, "\"time_ms\":%" PRIu64 "}",
+                   event_time_ms(run->clock_ms, run->op->publish.info));
     size_t len = b.len;
     /* An export may make its key of the device. */
     store_envelope_write(&b, &(struct store_envelope){.flags = 2 | STORE_ENVELOPE_SENDER,

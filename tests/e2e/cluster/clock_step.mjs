@@ -4,9 +4,10 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { LIBRARY, setClock } from '../../chaos/skew.mjs';
 import { useDirectory } from '../lib/disk.mjs';
+import { dunlin } from '../lib/env.mjs';
 import { call, eventStream } from '../lib/http.mjs';
 import { mqttClient, startMqtt } from '../lib/mqtt.mjs';
-import { Cluster, scratchDir, startCluster, startOrPrintLogs, story } from '../lib/peers.mjs';
+import { Cluster, run, scratchDir, startCluster, startOrPrintLogs, story } from '../lib/peers.mjs';
 import { until, within } from '../lib/wait.mjs';
 
 const HOUR_S = 3600;
@@ -56,6 +57,25 @@ story('an MQTT message expires by the time that has passed, however the clocks a
   }
 });
 
+story('after NTP has corrected all clocks, connection events have the time of day', async () => {
+  const own = join(scratchDir(), 'event-clock');
+  setClock(own, -HOUR_S);
+  const config = { client: { insecure: true }, mqtt: { events_topic: 'events' } };
+  const { peers, edges } = await startMqtt({ edges: 1, config, env: { ...env, FAKETIME_TIMESTAMP_FILE: own } });
+  const events = [];
+  const watcher = await mqttClient(peers[0], { onMessage: ({ payload }) => events.push(JSON.parse(payload)) });
+  await watcher.subscribe('events', { qos: 1 });
+  setClock(own, 0);
+  const isRight = ({ time_ms: time }) => Math.abs(Date.now() - time) < 60_000;
+  await until('the events of a device at an edge are right', 30_000, async () => {
+    await (await mqttClient(edges[0])).disconnect();
+    return events.length > 0 && isRight(events.at(-1));
+  }, { every: 200 });
+  await mqttClient(edges[0]);
+  await edges[0].kill();
+  assert.ok(isRight(await until('the primary ends its connection', 60_000, () => events.find(({ reason }) => reason === 'peer_died'))));
+});
+
 story('after NTP has corrected all clocks, messages have the time of day, and outlast a restart', async () => {
   const own = join(scratchDir(), 'slow-clock');
   setClock(own, -HOUR_S);
@@ -81,6 +101,8 @@ story('after NTP has corrected all clocks, messages have the time of day, and ou
   await expectTimes();
 
   await Promise.all(peers.map((peer) => peer.terminate()));
+  const salvaged = JSON.parse((await run(dunlin, ['store', 'salvage', peers[0].dir]).exited).stdout);
+  assert.ok(isRight(salvaged), `salvage printed the time ${salvaged.time}`);
   await Promise.all(peers.map((peer) => peer.start().ready()));
   await expectTimes();
   assert.equal((await call(peers[1], 'publish', message)).offset, offset);
