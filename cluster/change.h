@@ -41,6 +41,7 @@ enum change_type {
     CHANGE_UPGRADE, /* raises the format level to the newest */
     CHANGE_CANCEL,  /* ends the change of voters that is under way */
     CHANGE_FORGET,  /* declares the state of the one voter in `names` lost for good */
+    CHANGE_INIT,    /* lets the candidates found a cluster; an edge does not pass it on */
     CHANGE_TYPES
 };
 

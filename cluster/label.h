@@ -48,7 +48,7 @@ struct label_notice {
     char name[DUN_NAME_MAX + 1];
     char voters[LABEL_VOTERS_MAX]; /* "n1,n2,n3"; "": not known */
     uint64_t messages;             /* that the sender retains */
-    bool lists_recipient;          /* as a voter */
+    bool lists_recipient;          /* as a voter, whose name no other live peer has */
 };
 
 static inline bool label_is_there(struct dun_slice packet)

@@ -83,7 +83,6 @@ dun_err local_init(struct local *local, const struct node_config *c, char *why, 
         own->max_inflight = DUN_INFLIGHT_MAX;
     if (c->log_bytes_max == 0) own->log_bytes_max = DUN_LOG_BYTES_MAX;
     if (c->submit_timeout_ms == 0) own->submit_timeout_ms = SUBMIT_TIMEOUT_MS;
-    if (c->bootstrap_expect < c->voters_wanted) own->bootstrap_expect = c->voters_wanted;
     memcpy(local->name, c->name, strlen(c->name) + 1);
     roster_init(&local->file_voters, c->voters, c->voter_count);
     local->file_hash = roster_hash(&local->file_voters, c->group_count);

@@ -29,6 +29,7 @@ struct peer_state {
     bool drained;        /* the operator has moved the peer's clients away */
     bool stop_reserved;  /* the peer was told that it may stop, and probably will */
     bool copying;        /* the peer is to be a voter, and has lately received some of the state */
+    bool initiates;      /* the peer has just accepted `dunlin cluster init` */
     bool holds_less;     /* the peer retains less history than most voters */
     bool
         serves_old_levels; /* its release does not raise a level below FORMAT_LEVEL_OLDEST by itself */

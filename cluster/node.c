@@ -29,7 +29,8 @@ static void connect_parts(struct node *n)
                                             .groups = groups,
                                             .shared = shared,
                                             .peers = peers,
-                                            .schedule = &n->schedule};
+                                            .schedule = &n->schedule,
+                                            .unconfirmed = !local->listed};
     n->retention =
         (struct retention){.local = local, .groups = groups, .shared = shared, .peers = peers};
     n->admit = (struct admit){.local = local,
@@ -81,6 +82,7 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     }
     for (uint32_t g = 0; g < n->groups.count && c->journal != NULL; g++)
         node_report_skipped(n, g);
+    restored_load(&n->identity);
     voters_update(&n->voters);
     *out = n;
     return DUN_OK;
@@ -196,11 +198,13 @@ static void tick(struct node *n)
             node_groups_tick(n);
         else
             members_tick(&n->peers);
+        confirm_tick(&n->identity);
         identity_tick(&n->identity);
         identity_update_gossip(&n->identity);
         node_edge_tick(n);
         node_role_tick(n);
         seat_tick(&n->voters);
+        init_tick(&n->voters);
         submit_tick(&n->submits);
         struct node_status status;
         node_status(n, &status);
@@ -344,7 +348,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_LINK_LOST: link_lost(n, ev); return DUN_OK;
     case NODE_EV_CAST: return ev->cast.by_session ? node_edge_cast(n, ev) : cast(n, ev);
     case NODE_EV_CHANGE:
-        if (role_reads_cache(&n->role))
+        if (role_reads_cache(&n->role) && ev->change.asked->type != CHANGE_INIT)
             return node_edge_change(n, ev->change.asked, ev->change.verdict);
         change_ask(&n->voters, ev->change.asked, ev->change.verdict);
         return DUN_OK;

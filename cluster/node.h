@@ -42,7 +42,7 @@ struct node_config {
     uint32_t voter_count;               /* 0: no list */
     /* Not 0: without a list, this peer is a candidate for a cluster of so many voters. */
     uint32_t voters_wanted;
-    uint32_t bootstrap_expect; /* candidates that must agree to found one; 0 = voters_wanted */
+    uint32_t bootstrap_expect; /* candidates that must agree to found one; 0: see quorum.h */
     uint64_t replace_after_ms; /* a candidate replaces a voter that is dead for so long; 0: never */
     const char *cluster_name;  /* a valid name; NULL: none */
     bool existing;             /* it founds no cluster */

@@ -3,6 +3,7 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
+#include "store/internal_channels.h"
 #include "store/sessions/clean.h"
 #include "store/state_memory.h"
 
@@ -76,7 +77,9 @@ static void found_groups(struct node *n)
 
 void node_drain(struct node *n)
 {
-    const struct vsr_shared *shared = &n->groups.shared;
+    struct vsr_shared *shared = &n->groups.shared;
+    if (shared->restored_era != 0) restored_begin(&n->identity, shared->restored_era);
+    shared->restored_era = 0;
     if (shared->applied_count != 0 || shared->outbox.cut_count != 0) report_applied(n);
     if (shared->founded.members.count != 0) found_groups(n);
 }
@@ -260,6 +263,23 @@ static struct dun_blob *clean_sessions(struct node *n, uint32_t group, uint64_t 
     return dun_blob_copy(op->data, op->len);
 }
 
+/* Returns the read barrier that @group needs from its primary, or NULL. It renews the holds whose
+ * clients may still return. Its channel also shows after a restart that the cluster was confirmed
+ * (identity/confirm.c). */
+static struct dun_blob *own_barrier(struct node *n, uint32_t group, uint64_t clock_ms)
+{
+    char name[STORE_INTERNAL_NAME_MAX];
+    struct dun_buf requests = {};
+    if (requests.len == 0 && group == 0 && confirm_is_unrecorded(&n->identity))
+        dun_buf_str(&requests, "0");
+    if (requests.len == 0) return nullptr;
+    struct store_op op = {.type = STORE_OP_PUBLISH, .publish.data = dun_buf_view(&requests)};
+    op.publish.channel = store_internal_name(STORE_BARRIER_PREFIX, group, n->groups.count, name);
+    struct dun_blob *blob = local_encode(&n->local, &op);
+    dun_buf_deinit(&requests);
+    return blob;
+}
+
 /* Proposes up to @max DROP operations, and returns their number. The group stays due until a pass has
  * reached its end, so the cleanup keeps pace with any rate of new channels. */
 static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
@@ -278,6 +298,8 @@ static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
     uint32_t count = 0;
     dun_err e = DUN_OK;
     retention_begin_pass(&n->retention, group, &pass);
+    drops[count] = own_barrier(n, group, pass.now_ms); /* before a DROP can end a hold */
+    count += drops[count] != nullptr;
     while (count < max && store_idle_next(&pass, &op))
         drops[count++] = local_encode(&n->local, &op);
     bool more = count == max && op.drop.count == STORE_DROP_MAX;

@@ -164,6 +164,7 @@ static void edge_tick(struct node *n, const struct edge_health *h)
         n->local.state.choice = 0;
         members_announce(&n->peers);
     }
+    n->voters.bootstrap.knows_voters = h->state.names.count != 0;
     if (candidate)
         bootstrap_tick(&n->voters);
     else

@@ -3,6 +3,7 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
+#include "cluster/peers/quorum.h"
 #include "cluster/rules.h"
 
 #include <stdio.h>
@@ -119,9 +120,18 @@ static const char *without_voters(const struct node *n, char *why, size_t size)
         snprintf(why, size,
                  "the voters are out of sight; if all are lost, restart the candidates to found a "
                  "new cluster");
-    else if (n->local.config.voters_wanted != 0)
-        snprintf(why, size, "no cluster yet: %u of the %u candidates that found one are in sight",
-                 n->voters.bootstrap.seen, n->local.config.bootstrap_expect);
+    else if (n->local.config.voters_wanted != 0 && init_is_awaited(&n->voters))
+        snprintf(why, size,
+                 "no cluster found: start its voters, or check join. Only if this is the first "
+                 "start of a new cluster, run dunlin cluster init");
+    else if (n->local.config.voters_wanted != 0 &&
+             n->voters.bootstrap.seen < n->voters.bootstrap.needed)
+        snprintf(why, size, "no cluster yet: %u of the %u candidates needed for one are in sight",
+                 n->voters.bootstrap.seen, n->voters.bootstrap.needed);
+    else if (quorum_survey(&n->peers).seen != 0)
+        snprintf(why, size,
+                 "no cluster yet, but candidates are in sight; if this lasts, their status says "
+                 "what they wait for");
     else
         snprintf(why, size,
                  "no voters found, and this peer founds no cluster: start them, or check join. "
@@ -281,6 +291,12 @@ static const char *why_unready(const struct node *n, const struct node_status *s
     if (groups_own_level(&n->groups) < FORMAT_LEVEL_OLDEST) {
         snprintf(why, size, "recovering: the history of an earlier release is being upgraded");
         return "recovering";
+    }
+    if (n->identity.unconfirmed) {
+        snprintf(why, size,
+                 "a new cluster serves once enough candidates know of it; start the others, and "
+                 "check the network");
+        return "seat_open";
     }
     if (lags) {
         if (since_ms == 0)

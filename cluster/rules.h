@@ -53,6 +53,8 @@
     /* R6. A member that leaves stays as a learner: it may be the only one that knows of the       \
      * SEAL. */                                                                                    \
     X(LEAVER_STAYS, leaver_stops_early, "a member falls silent with its SEAL")                     \
+    /* A member that forgot its removal in a power cut would begin an era of its own. */           \
+    X(LEAVER_SYNCS, leaver_forgets, "a member reports its removal before that is synced")          \
     /* ---- new eras: vsr_era.c ---- */                                                            \
     /* F2. Every peer that a proposal lists must vote. One that cannot be reached may hold what    \
      * nobody else does. */                                                                        \
@@ -80,6 +82,17 @@
     X(STRAY_NEEDS_HOLDER, leaves_for_gossip, "a peer drops its history for one that none holds")   \
     /* Peers that remember nothing cannot know whether there is a cluster. Their operator can. */  \
     X(EXISTING_FOUNDS_NOTHING, existing_founds, "cluster.existing does not prevent a founding")    \
+    /* Candidates with directories may replace machines that are only down, so they wait. */       \
+    X(DISKS_AWAIT_INIT, disks_found_alone, "candidates with directories found without a command")  \
+    X(FOUNDING_NEEDS_MOST, half_founds, "any three candidates at the join addresses found")        \
+    X(INIT_NEEDS_MOST, init_at_both_sides, "both sides of a split accept dunlin cluster init")     \
+    /* Candidates that never hear of a founding may found again, so it must reach most of them. */ \
+    X(SERVING_NEEDS_HOLDERS, unknown_cluster_serves, "a cluster serves before enough know of it")  \
+    X(HOLDER_REMEMBERS, holder_forgets, "a candidate forgets a cluster that may still serve")      \
+    X(RESTORE_TAKES_ID, restore_keeps_id, "a restored cluster has the id of its original")         \
+    X(RESTORE_STARTS_APART, restore_starts_as_original, "restored peers start in their original")  \
+    X(RESTORE_NEEDS_SEAT, any_restore_leads, "a peer with a copy follows any cluster of its past") \
+    X(SEAT_MUST_BE_FREE, seat_is_shared, "a copy may take the name of a live voter")               \
     /* A cluster gets no format level that one of its live peers does not know (format.h). */      \
     X(LEVEL_WAITS_FOR_ALL, level_beside_old, "the format level is one that a live peer lacks")     \
     /* A peer that does not know the format level would store or pass on what it misreads. */      \

@@ -40,14 +40,15 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster)
     struct dun_id former = id->shared->cluster;
     id->shared->cluster = cluster;
     char text[DUN_ID_TEXT_SIZE], before[DUN_ID_TEXT_SIZE];
-    /* Only an edge changes clusters after it has been ready. Its clients are told of a gap. */
+    /* The clients of a peer that changes clusters are told of a gap. */
     bool moves = id->local->was_ready && !dun_id_is_none(former);
     dun_log(id->shared->log, moves ? DUN_LOG_WARN : DUN_LOG_INFO, "cluster_id id=%s before=%s",
             dun_id_is_none(id->shared->cluster) ? "-" : dun_id_text(id->shared->cluster, text),
             dun_id_is_none(former) ? "-" : dun_id_text(former, before));
     id->former = former;
     id->changed_ms = id->backed_ms = groups_stamp(id->groups);
-    id->reports.count = 0;
+    id->unconfirmed = !id->local->listed;
+    id->reports.count = id->holder_count = 0;
     id->reports_since_ms = id->claim_ms = id->other_ms = 0;
     schedule_heartbeat_now(id->schedule, id->shared->now_ms);
 }
@@ -77,12 +78,13 @@ static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exi
 }
 
 /* Returns true if we should take the cluster id in @l, because the sender has founded our cluster
- * or given it its first id. @member says that our gossip knows the sender. */
+ * or restored it, or given it its first id. @member says that our gossip knows the sender. */
 static bool follows_member(const struct cluster_identity *id, const struct label *l,
                            const char *from, bool member)
 {
     bool has_id = !dun_id_is_none(id->shared->cluster), exists = l->standing != LABEL_ADRIFT;
     if (dun_id_is_none(l->cluster)) return false;
+    if (restored_is_ours(id, l->cluster, member)) return true;
     if (vsr_status(id->groups->at[0]) != VSR_RECOVERING)
         return !has_id && first_id_is_ours(id->groups, l->cluster, from);
     if (!member) return false;
@@ -129,6 +131,19 @@ bool identity_expects_history(const struct cluster_identity *id)
 
 /* ---- packets of other clusters ---- */
 
+/* Returns true if @name is one of our voters, and no peer at another address runs under that
+ * name. */
+static bool has_seat_for(const struct cluster_identity *id, const char *name, const char *addr)
+{
+    struct swim_member m;
+    bool taken = swim_find(id->peers->swim, name, &m) && m.state <= SWIM_SUSPECT &&
+                 strcmp(m.addr, addr) != 0;
+    bool knows_members = swim_joined(id->peers->swim) ||
+                         (id->started_ms != 0 && !within(id, id->started_ms, JOIN_REPORT_MS));
+    return roster_has(&id->groups->voters, name) && knows_members &&
+           !RULE_IF(SEAT_MUST_BE_FREE, taken);
+}
+
 static void send_notice(struct cluster_identity *id, enum label_kind kind, const char *addr,
                         const char *to_name, uint32_t token)
 {
@@ -136,7 +151,7 @@ static void send_notice(struct cluster_identity *id, enum label_kind kind, const
     struct label l = packets_label(id->peers);
     struct label_notice notice = {.token = token,
                                   .messages = groups_user_messages(id->groups),
-                                  .lists_recipient = roster_has(&id->groups->voters, to_name)};
+                                  .lists_recipient = has_seat_for(id, to_name, addr)};
     l.kind = kind;
     (void)snprintf(notice.addr, sizeof notice.addr, "%s", id->local->config.gossip_addr);
     (void)snprintf(notice.name, sizeof notice.name, "%s",
@@ -146,6 +161,15 @@ static void send_notice(struct cluster_identity *id, enum label_kind kind, const
     label_write_notice(body, &notice);
     effects_packet(id->effects, NODE_GOSSIP, addr, to_name, &l, dun_buf_view(body),
                    dun_slice("", 0));
+}
+
+/* Only an answer can show that the sender's cluster is missing us, and our join addresses may not
+ * lead there. So a peer with restored files asks back. */
+static void answer(struct cluster_identity *id, const struct label *l, const char *addr,
+                   const char *name, uint32_t token)
+{
+    send_notice(id, LABEL_ANSWER, addr, name, token);
+    if (restored_may_return(id, l)) send_notice(id, LABEL_QUESTION, addr, name, 0);
 }
 
 static bool is_ours(const struct cluster_identity *id, const struct label *l)
@@ -204,7 +228,12 @@ static dun_err read_notice(struct cluster_identity *id, const struct node_event 
     dun_err e = label_read_notice(bytes, &notice);
     if (e != DUN_OK) return e;
     bool asks = l->kind == LABEL_QUESTION;
-    if (asks) send_notice(id, LABEL_ANSWER, notice.addr, from_name, notice.token);
+    if (asks) answer(id, l, notice.addr, from_name, notice.token);
+    if (!asks && restored_may_return(id, l) && restored_is_wanted(id, &notice)) {
+        id->updates.rejoin = true; /* The members that we know may stay behind. */
+        adopt_id(id, l->cluster, true);
+        ask_seeds(id);
+    }
     note_report(id, l, asks ? 0 : notice.token, notice.addr, notice.lists_recipient);
     if (is_ours(id, l) || !is_a_cluster(l)) return DUN_OK;
     /* Another cluster responds at this address, so our member there is dead. Tell SWIM: an edge
@@ -227,7 +256,7 @@ static dun_err refuse_packet(struct cluster_identity *id, const struct node_even
     struct swim_peek peek = {0};
     if (ev->packet.plane == NODE_GOSSIP && swim_peek(bytes, ev->packet.from_name, &peek) != DUN_OK)
         return DUN_E_MALFORMED;
-    if (peek.asks) send_notice(id, LABEL_ANSWER, peek.addr, ev->packet.from_name, peek.question);
+    if (peek.asks) answer(id, l, peek.addr, ev->packet.from_name, peek.question);
     if (!is_a_cluster(l)) return DUN_E_STALE;
     if (peek.answer != 0) note_report(id, l, peek.answer, peek.addr, false);
     note_claim(id, l, ev->packet.plane, bytes);
@@ -285,6 +314,8 @@ bool identity_admits(struct cluster_identity *id, const struct node_event *ev,
             adopt_id(id, l.cluster, l.standing != LABEL_ADRIFT);
         admitted = is_ours(id, &l) || (member && uses_former_id(id, &l));
     }
+    if (is_ours(id, &l) && !dun_id_is_none(l.cluster) && l.standing != LABEL_ADRIFT)
+        confirm_note_packet(id, ev->packet.from_name);
     if (l.kind != LABEL_PACKET)
         *e = read_notice(id, ev, &l, *bytes);
     else if (!admitted)
@@ -308,6 +339,7 @@ static void look_around(struct cluster_identity *id)
 
 void identity_tick(struct cluster_identity *id)
 {
+    if (id->started_ms == 0) id->started_ms = groups_stamp(id->groups);
     if (is_backed(id)) id->backed_ms = groups_stamp(id->groups);
     join_reports_expire(&id->reports, id->shared->now_ms);
     if (id->reports.count == 0 && !within(id, id->claim_ms, JOIN_REPORT_MS))

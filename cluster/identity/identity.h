@@ -2,8 +2,8 @@
  * "The id" here is the cluster id, vsr_shared.cluster. A peer has a history if it holds the state
  * of at least one group. docs/run/operations.md has the rules as an operator sees them.
  * (1) A packet of another cluster reaches neither the gossip, the groups nor an edge's session.
- * (2) A peer with a history may get a first id, but never changes its id. To join another cluster,
- *     it must start again without that history.
+ * (2) A peer with a history may get a first id, and changes it only for a restore (restored.c). To
+ *     join another cluster, it must start again without that history.
  * (3) A peer without a history keeps its id while it sees a peer that has a history. */
 #ifndef DUN_CLUSTER_IDENTITY_IDENTITY_H
 #define DUN_CLUSTER_IDENTITY_IDENTITY_H
@@ -34,6 +34,7 @@ struct cluster_identity {
 
     struct gossip_updates updates;
     struct dun_id former; /* the id before the present one; it may be none */
+    uint64_t started_ms;  /* of the first tick */
     uint64_t changed_ms;  /* when the id last changed */
     uint64_t backed_ms;   /* when we last knew that our cluster exists */
     uint64_t told_ms;     /* when we took the id of a cluster that was reported to exist */
@@ -47,6 +48,11 @@ struct cluster_identity {
     /* The label of another cluster that has contacted us and that we might join (note_claim()). */
     struct label claim;
     uint64_t claim_ms; /* when that cluster last contacted us */
+
+    /* The cluster may be one of two that were founded side by side; see confirm.c. */
+    bool unconfirmed;
+    uint32_t holder_count;
+    uint64_t holders[DUN_SEEDS_MAX]; /* hashes of the other candidates that have seen it */
 
     /* stray.c sets the remaining fields. */
     struct other_cluster other;
@@ -82,8 +88,31 @@ static inline bool identity_hears_history(const struct cluster_identity *id)
 static inline bool identity_allows_reads(const struct cluster_identity *id)
 {
     return id->groups->has_all && id->groups->recovered && !dun_id_is_none(id->shared->cluster) &&
-           !id->stray && !vsr_is_fenced(id->shared) && id->shared->loss_ms == 0;
+           !id->stray && !id->unconfirmed && !vsr_is_fenced(id->shared) && id->shared->loss_ms == 0;
 }
+
+/* ---- confirm.c ---- */
+
+void confirm_note_packet(struct cluster_identity *id,
+                         const char *from); /* which has seen our cluster */
+void confirm_tick(struct cluster_identity *id);
+bool confirm_is_unrecorded(const struct cluster_identity *id); /* Any publish would record it. */
+
+/* ---- restored.c ---- */
+
+bool restored_is_provisional(struct dun_id cluster);
+void restored_load(struct cluster_identity *id); /* Call this once the files have been read. */
+/* This peer has begun @era in group 0, from restored files. */
+void restored_begin(struct cluster_identity *id, uint64_t era);
+/* Returns true if @cluster shares our past, and has a later id. */
+bool restored_is_successor(const struct cluster_identity *id, struct dun_id cluster);
+/* Returns true if we wait with restored files, and the sender of @l holds a successor's history. */
+bool restored_may_return(const struct cluster_identity *id, const struct label *l);
+/* Returns true if @answer shows that we belong to that successor. A voter needs a free seat there.
+ * Any other peer needs only a join address that leads there. */
+bool restored_is_wanted(const struct cluster_identity *id, const struct label_notice *answer);
+/* Returns true if we should take the id @cluster. @member says that our gossip knows its sender. */
+bool restored_is_ours(const struct cluster_identity *id, struct dun_id cluster, bool member);
 
 /* ---- stray.c ---- */
 

@@ -1,6 +1,7 @@
 /* cluster/identity/status.h: what a peer reports of its cluster's identity, and of other clusters.
- * A cluster id is the era of its founding, which holds the time, and random bits. Later eras,
- * changes of voters and restores keep it. Files of disk format 1 have none (migrate/first_id.c). */
+ * A cluster id is the era of its founding, which holds the time, and random bits. Later eras and
+ * changes of voters keep it, and a restore changes it. Files of disk format 1 have none
+ * (migrate/first_id.c). */
 #ifndef DUN_CLUSTER_IDENTITY_STATUS_H
 #define DUN_CLUSTER_IDENTITY_STATUS_H
 

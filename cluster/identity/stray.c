@@ -84,14 +84,20 @@ void stray_tick(struct cluster_identity *id)
     if (!id->local->state.has_history || id->reports_since_ms == 0) return;
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool single = id->groups->voters.count == 1 && roster_has(&id->groups->voters, id->local->name),
-         alone = is_alone(id);
+         alone = is_alone(id) || id->unconfirmed;
+    /* A learner that was down during a restore has the history that the operator has given up. */
+    bool superseded = restored_is_successor(id, w.cluster) && !groups_self_votes(id->groups) &&
+                      !id->peers->hears_majority;
+    alone |= superseded;
     /* A peer configured as the only voter ignores join reports: its join address may be stale. */
     if (single && !local_expects_others(id->local)) w.exists = false;
     claimed &= single && id->claim.standing == LABEL_HAS_HISTORY;
     bool most = w.exists && w.votes > swim_seed_count(id->peers->swim).all / 2;
+    most |= superseded && w.votes > id->groups->voters.count / 2;
     id->stray = alone ? w.exists || claimed : most && !id->peers->hears_majority;
+    if (restored_is_provisional(w.cluster)) return; /* Its peers may yet return to ours. */
     if (!alone || !((most && (w.holds || !RULE(STRAY_NEEDS_HOLDER))) || claimed) ||
-        id->shared->diverged || !may_join_at_once(id, most && w.lists_us))
+        id->shared->diverged || !(superseded || may_join_at_once(id, most && w.lists_us)))
         return;
     dun_log(id->shared->log, DUN_LOG_WARN,
             "cluster_left name=%s why=\"no other peer has its history, and they belong to another "
@@ -103,6 +109,7 @@ void stray_tick(struct cluster_identity *id)
 static uint64_t age_ms(const struct cluster_identity *id, struct dun_id cluster)
 {
     uint64_t founded_ms = vsr_era_ms(cluster.hi);
+    if (restored_is_provisional(cluster)) return 0;
     return id->shared->wall_ms > founded_ms ? id->shared->wall_ms - founded_ms : 0;
 }
 

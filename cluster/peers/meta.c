@@ -35,6 +35,7 @@ enum {
     META_STOP_RESERVED = 1 << 15,
     META_DRAINED = 1 << 16,
     META_HOLDS_LESS = 1 << 17,
+    META_INITIATES = 1 << 18,
     META_MEMORY_SHIFT = 23 /* the rest of the field */
 };
 
@@ -113,8 +114,8 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
             (state->stopping ? META_STOPPING : 0u) | (state->copying ? META_COPYING : 0u) |
             (state->stop_reserved ? META_STOP_RESERVED : 0u) |
             (state->drained ? META_DRAINED : 0u) | (uint32_t)state->storage << META_STORAGE_SHIFT |
-            (state->holds_less ? META_HOLDS_LESS : 0u) | state->memory_kib << META_MEMORY_SHIFT |
-            state->voters_wanted << META_WANTED_SHIFT);
+            (state->holds_less ? META_HOLDS_LESS : 0u) | (state->initiates ? META_INITIATES : 0u) |
+            state->memory_kib << META_MEMORY_SHIFT | state->voters_wanted << META_WANTED_SHIFT);
     mp_write_uint(out, state->choice);
     const char *zone = c->zone != NULL ? c->zone : "";
     write_zone(zone, out);
@@ -150,6 +151,7 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     m->state.stop_reserved = (flags & META_STOP_RESERVED) != 0;
     m->state.drained = (flags & META_DRAINED) != 0;
     m->state.holds_less = (flags & META_HOLDS_LESS) != 0;
+    m->state.initiates = (flags & META_INITIATES) != 0;
     m->state.memory_kib = flags >> META_MEMORY_SHIFT;
     uint64_t storage = flags >> META_STORAGE_SHIFT & META_NUMBER_MASK;
     if (storage <= STORAGE_ALWAYS) m->state.storage = (enum storage_mode)storage;

@@ -182,6 +182,15 @@ struct swim_seed_count {
     uint32_t hanging_up; /* they accept our connections, and keep closing them without an answer */
 };
 struct swim_seed_count swim_seed_count(const struct swim *s);
+
+/* A name often has two addresses for each host, so this counts only the seeds of our own IP
+ * family. */
+struct swim_seed_reach {
+    uint32_t all;      /* with ourselves */
+    uint32_t silent;   /* the peer there is not known to be alive */
+    const char *first; /* the live peer at the lowest address, or ""; valid until the next step */
+};
+struct swim_seed_reach swim_seed_reach(const struct swim *s);
 /* Is the seed at which @name last answered among those that are hanging up? */
 bool swim_seed_hangs_up(const struct swim *s, const char *name);
 

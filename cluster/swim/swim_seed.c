@@ -100,14 +100,20 @@ void swim_seed_ask_all(struct swim *s)
         if (!s->seeds[i].self) ask(s, &s->seeds[i]);
 }
 
-static bool lives(const struct swim *s, const struct swim_seed *seed)
+/* Returns the other peer at @seed if it is alive or suspect, and otherwise NULL. */
+static const struct swim_node *peer_at(const struct swim *s, const struct swim_seed *seed)
 {
     for (uint32_t i = 1; i < s->node_count; i++) {
         const struct swim_node *n = s->nodes[i];
         if (!swim_up(n->claim.state)) continue;
-        if (strcmp(n->addr, seed->addr) == 0 || strcmp(n->name, seed->name) == 0) return true;
+        if (strcmp(n->addr, seed->addr) == 0 || strcmp(n->name, seed->name) == 0) return n;
     }
-    return false;
+    return nullptr;
+}
+
+static bool lives(const struct swim *s, const struct swim_seed *seed)
+{
+    return peer_at(s, seed) != nullptr;
 }
 
 static uint32_t recent_hang_ups(const struct swim *s, const struct swim_seed *seed)
@@ -178,6 +184,23 @@ struct swim_seed_count swim_seed_count(const struct swim *s)
         count.hanging_up += recent_hang_ups(s, &s->seeds[i]) >= HANG_UPS_MIN;
     }
     return count;
+}
+
+struct swim_seed_reach swim_seed_reach(const struct swim *s)
+{
+    struct swim_seed_reach reach = {.first = ""};
+    const char *lowest = nullptr;
+    for (const struct swim_seed *seed = s->seeds; seed < s->seeds + s->seed_count; seed++) {
+        if ((seed->addr[0] == '[') != (s->self->addr[0] == '[')) continue;
+        const struct swim_node *n = seed->self ? s->self : peer_at(s, seed);
+        bool is_alive = n != nullptr && n->claim.state == SWIM_ALIVE;
+        reach.all++;
+        reach.silent += !is_alive;
+        if (lowest != nullptr && strcmp(seed->addr, lowest) > 0) continue;
+        lowest = seed->addr;
+        reach.first = is_alive ? n->name : "";
+    }
+    return reach;
 }
 
 bool swim_seed_hangs_up(const struct swim *s, const char *name)

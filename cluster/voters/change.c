@@ -374,6 +374,7 @@ void change_ask(struct voters *voters, const struct change *c, struct change_ver
     case CHANGE_UPGRADE: level_ask(voters, c->dry_run, out); break;
     case CHANGE_CANCEL: cancel_change(voters, c, out); break;
     case CHANGE_FORGET: forget_ask(voters, c->names.at[0], out); break;
+    case CHANGE_INIT: init_ask(voters, c->dry_run, out); break;
     case CHANGE_TYPES: DUN_UNREACHABLE();
     }
     struct roster names = roster_of_names(&out->voters);

@@ -78,6 +78,7 @@ void founding_tick(struct voters *voters)
                 voters->local->name);
     }
     voters->shared->founding = founding_now(voters);
+    voters->shared->first_is_restoring = vsr_is_restoring(voters->groups->at[0]);
 }
 
 bool founding_must_listen(const struct voters *voters)

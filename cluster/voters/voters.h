@@ -54,13 +54,20 @@ struct seat {
 
 /* The choice of voters among candidates, the peers that offer to vote; see bootstrap.c. */
 struct bootstrap {
-    uint32_t seen;        /* the number of live candidates in the gossip */
-    struct roster choice; /* the founders that this peer would choose */
-    uint64_t choice_ms;   /* when `choice` last changed */
-    bool agreed;          /* bootstrap_expect candidates have made the same choice */
-    uint64_t agreed_ms;   /* when enough candidates last shared our choice */
-    uint64_t history_ms;  /* when we first saw that a cluster exists; 0 if we know of none */
-    uint64_t sighted_ms;  /* when we last saw that cluster */
+    uint32_t seen, needed; /* the live candidates in the gossip, and the size of their quorum */
+    struct roster choice;  /* the founders that this peer would choose */
+    uint64_t choice_ms;    /* when `choice` last changed */
+    bool agreed;           /* a quorum of candidates has made the same choice */
+    uint64_t agreed_ms;    /* when enough candidates last shared our choice */
+    uint64_t history_ms;   /* when we first saw that a cluster exists; 0 if we know of none */
+    uint64_t sighted_ms;   /* when we last saw that cluster */
+    bool knows_voters;     /* this peer is an edge, and a voter has told it their names */
+};
+
+/* `dunlin cluster init`; see init.c. */
+struct init {
+    uint64_t gossip_until_ms; /* this peer has accepted it */
+    uint64_t force_until_ms;  /* this peer has accepted it, or seen a peer that has */
 };
 
 struct voters {
@@ -80,6 +87,7 @@ struct voters {
     struct autopilot autopilot;
     struct seat seat;
     struct bootstrap bootstrap;
+    struct init init;
     uint64_t level_until_ms; /* until when this peer asks for the newest format level */
     uint64_t started_ms;     /* when this peer first ticked its groups; 0 before that */
 };
@@ -176,6 +184,13 @@ bool reconfigure_group(struct voters *voters, uint32_t group);
 /* ---- bootstrap.c ---- */
 
 void bootstrap_tick(struct voters *voters);
+
+/* ---- init.c ---- */
+
+void init_ask(struct voters *voters, bool dry_run, struct change_verdict *out);
+void init_tick(struct voters *voters);
+bool init_is_in_force(const struct voters *voters);
+bool init_is_awaited(const struct voters *voters); /* this candidate founds nothing until then */
 
 /* ---- founding.c ---- */
 

@@ -79,6 +79,7 @@ struct vsr_shared {
     struct roster founders; /* the names that found a group of which nobody has a history */
     struct roster forced;   /* if not empty: the operator's names for a new era */
     enum vsr_founding founding;
+    bool first_is_restoring;  /* vsr_is_restoring() of group 0, which the others wait for */
     struct dun_id cluster;    /* see identity.h; none: eras of unrelated histories may meet */
     uint64_t given_up;        /* slots whose memory the operator has declared lost */
     uint64_t answering;       /* slots whose present id has lately answered a packet of ours */
@@ -123,6 +124,7 @@ struct vsr_shared {
     uint64_t seals; /* configurations entered */
     bool diverged;  /* the cluster has gone on with another history: the peer must start again */
     struct vsr_founded founded; /* the node calls vsr_found() for each group, and empties it */
+    uint64_t restored_era;      /* group 0 has just begun it from a restore; the node clears it */
     uint64_t fenced_ms;         /* when we last heard a member of an era that prevails; 0: never */
     char fenced_by[DUN_NAME_MAX + 1];
     bool fenced_as_replaced; /* that era is an earlier one, whose voters have replaced ours */
@@ -270,8 +272,9 @@ bool vsr_known_to_all(const struct vsr *v);
 uint32_t vsr_stranded_seed(const struct vsr *v);
 /* The slots of the voters whose newer history keeps a restore waiting (vsr_restore.c). */
 uint64_t vsr_restore_blockers(const struct vsr *v);
-bool vsr_outdated(const struct vsr *v); /* we have heard of a newer configuration */
-bool vsr_works(const struct vsr *v);    /* it is current, and has not lost its quorum */
+bool vsr_is_restoring(const struct vsr *v); /* its restored files wait for their era */
+bool vsr_outdated(const struct vsr *v);     /* we have heard of a newer configuration */
+bool vsr_works(const struct vsr *v);        /* it is current, and has not lost its quorum */
 /* Fewer than a quorum of its members are left, so only a new era can follow. */
 bool vsr_era_lost(const struct vsr *v);
 /* It has, or may have, committed what its cluster lacks, and the epoch has not changed for that yet. */

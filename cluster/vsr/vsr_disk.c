@@ -5,6 +5,7 @@
  *     sends it earlier (vsr_normal.c).
  * (2) After any other change the group is silent until that is synced. The node's heartbeats go on,
  *     and the group still applies what others report as committed.
+ * (3) With store.sync: background, only the SEAL that removes this member waits like that.
  *
  * Its state, in msgpack: view, log_view, lineage (two numbers each), whether it is a seed, and
  * [name, id, id, ...] of its members; in format 2 then true, if it has found a loss. In format 3
@@ -161,8 +162,14 @@ static bool has_news(const struct vsr *v)
            vsr_waits_for_disk(v);
 }
 
+static bool state_is_synced(const struct vsr *v)
+{
+    return state_is_noted(v) && journal_has_synced(v->shared->journal, v->group);
+}
+
 bool vsr_disk_settled(const struct vsr *v)
 {
+    if (v->leaving && !state_is_synced(v)) return false;
     return !has_news(v) && journal_settled(v->shared->journal, v->group);
 }
 
@@ -174,6 +181,7 @@ uint64_t vsr_disk_held(const struct vsr *v)
 
 void vsr_disk_synced(struct vsr *v)
 {
+    v->leaving = v->leaving && !state_is_synced(v);
     if (v->status != VSR_NORMAL || vsr_copying(v)) return;
     if (vsr_is_primary(v)) {
         vsr_primary_commit(v);

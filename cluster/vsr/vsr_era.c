@@ -217,6 +217,7 @@ void vsr_era_start(struct vsr *v)
             return;
         }
     }
+    if (v->group == 0 && vsr_is_restoring(v)) v->shared->restored_era = v->view.era;
     uint64_t known = loss ? vsr_view_known_commit(v) : v->log.head;
     v->lineage = (struct wire_lineage){v->log_view.era, known};
     bool keeps_names = roster_same_names(&v->roster, &v->proposal) &&
@@ -353,6 +354,7 @@ void vsr_era_tick(struct vsr *v)
     if (!lost || v->missing != 0 || v->fetch.kind != VSR_FETCH_NONE ||
         !roster_has(names, shared->replicas.names[shared->replicas.self]))
         return;
+    if (v->group != 0 && shared->first_is_restoring) return;
     uint64_t turn = rank(v, names) * (uint64_t)VSR_FORM_AGAIN_MS;
     if (v->restore != VSR_RESTORE_NONE && names->count == 1) turn += ERA_RESTORED_ALONE_MS;
     if (shared->now_ms - v->form_since_ms < VSR_FORM_SETTLE_MS + turn) return;

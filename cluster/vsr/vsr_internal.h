@@ -160,6 +160,7 @@ struct vsr {
     uint64_t seats;                /* the same as a set */
     uint64_t members;              /* those of them whose present id is the one in the seat */
     bool sealing;                  /* primary: the log ends in a SEAL that is not committed */
+    bool leaving;                  /* a SEAL has removed us, and our files may not show that yet */
     bool silent;                   /* only for the fault leaver_stops_early */
     struct dun_blob *seal;         /* applied in this call; see vsr_seal_finish() */
     bool fenced;                   /* since it entered its configuration; see vsr_fenced() */

@@ -17,6 +17,11 @@ bool vsr_restore_is_rival(const struct vsr *v, uint32_t slot)
            (p->log_view.era == v->log_view.era && p->head > v->commit);
 }
 
+bool vsr_is_restoring(const struct vsr *v)
+{
+    return v->restore != VSR_RESTORE_NONE;
+}
+
 uint64_t vsr_restore_blockers(const struct vsr *v)
 {
     uint64_t slots = 0;

@@ -181,6 +181,7 @@ void vsr_seal_finish(struct vsr *v)
     vsr_log_truncate(&v->log, v->commit);
     if (!roster_same_names(&roster, &v->roster)) vsr_choose(v, view);
     vsr_config_enter(v, &roster, view, v->log_view);
+    v->leaving |= RULE_IF(LEAVER_SYNCS, was_member && !vsr_is_member(v));
     v->silent = was_member && !vsr_is_member(v) && !RULE(LEAVER_STAYS);
 }
 

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 enum { ANSWER_MS = 10000, POLL_MS = 100, RETRY_MS = 500, PROGRESS_MS = 1000 };
+enum { MEETING_MS = 10000 }; /* for candidates that have just started to find each other */
 
 struct run {
     const struct change_request *request;
@@ -27,6 +28,11 @@ struct run {
 static bool is_done(const struct run *r)
 {
     return field_is_true(r->api.result, "done");
+}
+
+static bool names_voters(const struct change_request *q)
+{
+    return !q->init && !q->upgrade && !q->cancel;
 }
 
 static void write_names(struct json_obj *o, const char *key, const char *names)
@@ -50,8 +56,7 @@ static void write_request(struct dun_buf *b, const struct change_request *q, uin
     json_obj_bool(&o, "cancel", q->cancel);
     json_obj_u64(&o, "id", id);
     /* Peers of 0.5.0 have the opposite default. */
-    if (!q->upgrade && !q->cancel)
-        json_obj_bool_always(&o, "keep_storage", !q->allow_weaker_storage);
+    if (names_voters(q)) json_obj_bool_always(&o, "keep_storage", !q->allow_weaker_storage);
     json_obj_bool(&o, "force", q->force);
     json_obj_bool(&o, "dry_run", q->dry_run);
     json_obj_end(&o);
@@ -80,8 +85,9 @@ static void explain_refusal(struct server_api *a)
 static int send_request(struct run *r, uint32_t max_ms, bool changes)
 {
     write_request(&r->body, r->request, r->id);
-    const struct server_api_call call = {.method = r->request->upgrade ? "cluster_upgrade"
-                                                                       : "voters_change",
+    const struct server_api_call call = {.method = r->request->init      ? "cluster_init"
+                                                   : r->request->upgrade ? "cluster_upgrade"
+                                                                         : "voters_change",
                                          .body = dun_buf_view(&r->body),
                                          .changes = changes,
                                          .max_ms = max_ms};
@@ -105,6 +111,16 @@ static bool is_refused_for_good(const struct run *r)
     return false;
 }
 
+static void explain_progress(struct run *r)
+{
+    if (r->request->init)
+        server_api_explain(&r->api, "the cluster does not serve yet");
+    else
+        server_api_explain(&r->api, "%" PRIu64 " of %" PRIu64 " groups done",
+                           field_u64(r->api.result, "groups_done"),
+                           field_u64(r->api.result, "groups"));
+}
+
 static int follow(struct run *r)
 {
     uint64_t now = dun_clock_mono_ms(), end = now + r->request->timeout_ms, said_ms = now;
@@ -121,15 +137,15 @@ static int follow(struct run *r)
         /* A peer has confirmed the change, so a repeat only asks how far it is. */
         if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS, false) ==
             EXIT_FINE)
-            server_api_explain(&r->api, "%" PRIu64 " of %" PRIu64 " groups done",
-                               field_u64(r->api.result, "groups_done"),
-                               field_u64(r->api.result, "groups"));
+            explain_progress(r);
         if (is_refused_for_good(r))
             return args_fail(EXIT_REFUSED, "%s: %s", r->api.command, r->api.why);
         if (r->api.detail[0] != '\0' && r->id != 0)
             server_api_explain(&r->api, "the change waits: %s", r->api.detail);
         now = dun_clock_mono_ms();
-        if (r->api.s->json || r->request->cancel || strcmp(said, r->api.why) == 0) continue;
+        if (r->api.s->json || r->request->cancel || r->request->init ||
+            strcmp(said, r->api.why) == 0)
+            continue;
         if (!is_done(r) && now - said_ms < PROGRESS_MS) continue;
         printf("%s\n", r->api.why);
         (void)fflush(stdout);
@@ -142,7 +158,11 @@ static int follow(struct run *r)
 static void print_plan(const struct run *r)
 {
     bool dry = r->request->dry_run;
-    if (is_done(r) && r->request->upgrade)
+    if (is_done(r) && r->request->init)
+        printf("The cluster exists already.\n");
+    else if (r->request->init)
+        printf("%s the cluster.\n", dry ? "Would found" : "Founding");
+    else if (is_done(r) && r->request->upgrade)
         printf("The cluster is upgraded already.\n");
     else if (is_done(r) && r->request->cancel)
         printf("No change is under way. The voters are %.*s.\n", TEXT(r->to));
@@ -178,9 +198,21 @@ static void on_interrupt(int number)
     (void)raise(number);
 }
 
+static int send_first_request(struct run *r)
+{
+    uint64_t end = dun_clock_mono_ms() + MEETING_MS;
+    for (;;) {
+        int status = send_request(r, ANSWER_MS, !r->request->dry_run);
+        if (status == EXIT_FINE || dun_clock_mono_ms() >= end ||
+            !dun_slice_starts(field_text(r->api.error, "detail"), "too_few_candidates:"))
+            return status;
+        (void)usleep(RETRY_MS * 1000);
+    }
+}
+
 static int carry_out(struct run *r)
 {
-    int status = send_request(r, ANSWER_MS, !r->request->dry_run);
+    int status = send_first_request(r);
     if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->api.command, r->api.why);
     facts_join(r->api.result, "voters", &r->to);
     facts_join(r->api.result, "present", &r->from);
@@ -189,7 +221,7 @@ static int carry_out(struct run *r)
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
     server_options = args_server_options();
     key_options = args_key_options();
-    if (!r->request->upgrade && !r->request->cancel && signal(SIGINT, on_interrupt) == SIG_IGN)
+    if (names_voters(r->request) && signal(SIGINT, on_interrupt) == SIG_IGN)
         (void)signal(SIGINT, SIG_IGN);
     status = follow(r);
     if (status != EXIT_FINE || r->api.s->json) return status;
@@ -197,6 +229,8 @@ static int carry_out(struct run *r)
     facts_join(r->api.result, "voters", &r->to);
     if (r->request->upgrade)
         printf("The cluster is upgraded.\n");
+    else if (r->to.len == 0)
+        printf("The cluster is founded.\n");
     else
         printf("The voters are %.*s.\n", TEXT(r->to));
     return EXIT_FINE;
@@ -205,7 +239,8 @@ static int carry_out(struct run *r)
 int change_run(const struct change_request *request, const struct args_server *s)
 {
     struct run r = {.request = request};
-    int status = server_api_init(&r.api, request->upgrade ? "cluster" : "voters", s);
+    int status =
+        server_api_init(&r.api, request->init || request->upgrade ? "cluster" : "voters", s);
     if (status != EXIT_FINE) return status;
     status = carry_out(&r);
     if (s->json && r.api.reply.len > 0)

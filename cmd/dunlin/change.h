@@ -1,4 +1,5 @@
-/* cmd/dunlin/change.h: asks a peer for a change of voters or an upgrade, and waits for its end. */
+/* cmd/dunlin/change.h: asks a peer for a founding, a change of voters or an upgrade, and waits for
+ * its end. */
 #ifndef DUN_CMD_DUNLIN_CHANGE_H
 #define DUN_CMD_DUNLIN_CHANGE_H
 
@@ -7,7 +8,7 @@
 enum { CHANGE_TIMEOUT_MS = 120 * 1000 };
 
 struct change_request {
-    bool upgrade, cancel;
+    bool init, upgrade, cancel;
     const char *set, *add, *remove; /* valid names with commas between them; NULL: none */
     bool force, dry_run, allow_weaker_storage;
     uint64_t timeout_ms;

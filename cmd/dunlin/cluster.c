@@ -1,4 +1,4 @@
-/* cmd/dunlin/cluster.c: ends an upgrade from an older release. */
+/* cmd/dunlin/cluster.c: founds a cluster, or ends an upgrade from an older release. */
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
@@ -9,14 +9,16 @@
 int dunlin_cluster(int argc, char **argv)
 {
     struct args_server s = {.servers = args_local_admins};
-    struct change_request request = {.upgrade = true, .timeout_ms = CHANGE_TIMEOUT_MS};
+    struct change_request request = {.timeout_ms = CHANGE_TIMEOUT_MS};
     const struct args_opt opts[] = {CHANGE_OPTS(s, request)};
     const struct args args = {
-        .usage = "cluster upgrade [OPTION]...",
-        .summary = "Turns on the newest formats, once all peers run one release and are ready.\n"
-                   "The cluster keeps serving, with its epochs and history. Afterwards no peer\n"
-                   "can go back to a version that lacks them. It may be repeated, and has nothing\n"
-                   "to do in a cluster that uses them already.",
+        .usage = "cluster init|upgrade [OPTION]...",
+        .summary = "init lets candidates with data directories found their cluster. Run it at the\n"
+                   "first start only. It needs empty peers at most join addresses, or at half\n"
+                   "of them with the lowest. It does nothing in a cluster that exists.\n\n"
+                   "upgrade turns on the newest formats, once all peers run one release and are\n"
+                   "ready. The cluster keeps serving, with its epochs and history. Afterwards no\n"
+                   "peer can go back to a version that lacks them. It may be repeated.",
         .more = "It needs the API key.\n\n" CHANGE_EXIT_HELP,
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
@@ -26,8 +28,11 @@ int dunlin_cluster(int argc, char **argv)
     struct args_parsed p;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    if (strcmp(p.words[0], "upgrade") != 0)
-        return args_fail(EXIT_USAGE, "cluster: \"%.60s\" is not known; write cluster upgrade",
+    request.init = strcmp(p.words[0], "init") == 0;
+    request.upgrade = strcmp(p.words[0], "upgrade") == 0;
+    if (!request.init && !request.upgrade)
+        return args_fail(EXIT_USAGE,
+                         "cluster: \"%.60s\" is not known; write cluster init or cluster upgrade",
                          p.words[0]);
     return change_run(&request, &s);
 }

@@ -22,7 +22,7 @@ int main(int argc, char **argv)
         {"drain", "move all clients of a peer to the others, or undo that", dunlin_drain},
         {"rebalance", "move clients until the peers have equal shares", dunlin_rebalance},
         {"voters", "list or change the voters, or declare one gone", dunlin_voters},
-        {"cluster", "end the upgrade from an older version", dunlin_cluster},
+        {"cluster", "found a cluster, or end its upgrade", dunlin_cluster},
         {"store", "back up, restore or verify a data directory", dunlin_store},
         {"bench", "measure a running cluster; runs dunlin-bench", dunlin_bench},
         {"token", "make a JWT for a client", dunlin_token},

@@ -80,7 +80,7 @@ struct journal_found journal_found(const struct journal *j, uint32_t group)
     const struct journal_group *g = &j->groups[group];
     return (struct journal_found){.state = dun_buf_view(&g->state),
                                   .seed = j->seed,
-                                  .restored = j->config.restored,
+                                  .restored = j->config.restored || j->config.copied,
                                   .from_backup = j->config.from_backup,
                                   .damaged = j->repairing,
                                   .first = g->tail.first,
@@ -365,6 +365,11 @@ static bool settled(const struct journal_group *g)
 bool journal_settled(const struct journal *j, uint32_t group)
 {
     return !journal_binds(j) || settled(&j->groups[group]) || !RULE(VIEW_WAITS_FOR_SYNC);
+}
+
+bool journal_has_synced(const struct journal *j, uint32_t group)
+{
+    return settled(&j->groups[group]);
 }
 
 uint64_t journal_durable(const struct journal *j, uint32_t group)

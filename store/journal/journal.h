@@ -53,6 +53,7 @@ struct journal_config {
     bool always;         /* store.sync */
     bool restored;       /* the files may be old, or another peer's */
     bool from_backup;    /* with `restored`: dunlin store restore has written them */
+    bool copied;         /* as `restored`, but nobody has said so: they must be this peer's */
     bool discard;        /* start empty; files with messages are set aside */
     bool counts_only; /* verify the files, but leave the store empty; only the report is of use */
     struct shrink_census *census; /* with counts_only: gets each message, unless it is NULL */
@@ -163,6 +164,8 @@ void journal_replaced(struct journal *j, uint32_t group, uint64_t commit);
 bool journal_binds(const struct journal *j);
 /* May the group's state be reported? */
 bool journal_settled(const struct journal *j, uint32_t group);
+/* Is the group's state in the files, whatever store.sync says? */
+bool journal_has_synced(const struct journal *j, uint32_t group);
 /* The last operation that may be reported as held. UINT64_MAX: nothing waits for the disk. */
 uint64_t journal_durable(const struct journal *j, uint32_t group);
 bool journal_backlogged(const struct journal *j); /* see JOURNAL_BACKLOG_BYTES */

@@ -415,8 +415,8 @@ static void note_logged(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_G
     for (uint32_t i = 0; i < j->group_count; i++) {
         if (!unbound && (j->visited[i / 64] >> i % 64 & 1) == 0) continue;
         struct journal_group *g = &j->groups[i];
-        bool news = g->changed_in_flight || g->durable_head != g->head_in_flight;
-        if (unbound || (news && j->config.always)) woken[i / 64] |= (uint64_t)1 << i % 64;
+        bool holds_more = j->config.always && g->durable_head != g->head_in_flight;
+        if (unbound || g->changed_in_flight || holds_more) woken[i / 64] |= (uint64_t)1 << i % 64;
         g->changed_in_flight = false;
         g->durable_head = g->head_in_flight;
     }

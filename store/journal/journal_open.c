@@ -72,6 +72,7 @@ static enum journal_verdict verdict_of(const struct journal_config *c, const str
     if (c->discard) return JOURNAL_EMPTY;
     if (s->damaged) return JOURNAL_DAMAGED;
     if (s->last.end.batch == 0) return JOURNAL_EMPTY;
+    if (RULE_IF(COPY_IS_SEED, c->copied)) return JOURNAL_SHORT;
     return RULE_IF(ID_NEEDS_WHOLE_FILES, !s->last.end.complete || c->restored) ? JOURNAL_SHORT
                                                                                : JOURNAL_COMPLETE;
 }

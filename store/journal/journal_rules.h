@@ -22,6 +22,7 @@
     X(CLEAN_MARK_GOES, clean_mark_stays, "the mark of a clean stop outlasts the next start")       \
     /* Only files that hold all that an id has promised may go on under that id. */                \
     X(ID_NEEDS_WHOLE_FILES, short_files_keep_id, "files that may be incomplete keep their id")     \
+    X(COPY_IS_SEED, copy_keeps_id, "a copy of the files counts as complete")                       \
     /* A seed is in no view: its log may be shorter than the one that its view began with. */      \
     X(SEED_HAS_NO_VIEW, seed_keeps_view, "a seed is offered as the whole log of its view")         \
     /* A log that ends before the end in the head is damaged, not torn. */                         \

@@ -192,6 +192,20 @@ void sim_change_start(struct sim *s)
         later(s, &s->change.commands[i], s->o.change_ms_max * 1000ULL);
 }
 
+/* Without any history, as at the first start, the operator founds a cluster. */
+void sim_change_init(struct sim *s)
+{
+    if (!s->o.candidates || s->o.directories == 0 || s->o.voters == 0) return;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
+        if (s->formed && (s->faults_on || (listens(p) && p->had[0].log_era != 0))) return;
+    uint32_t at = (uint32_t)(s->now_us / 100000 % s->o.voters);
+    struct change_verdict verdict;
+    struct node_event ev = {.type = NODE_EV_CHANGE,
+                            .change = {&(struct change){.type = CHANGE_INIT}, &verdict}};
+    if (listens(&s->peers[at]) && sim_peer_command(s, at, &ev) != DUN_OK)
+        sim_fail(s, "%s takes no dunlin cluster init", s->peers[at].name);
+}
+
 void sim_change_event(struct sim *s, struct sim_command *c)
 {
     if (!s->faults_on) return;

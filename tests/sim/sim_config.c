@@ -161,13 +161,18 @@ void sim_config_check_yield(struct sim *s, const struct sim_peer *p)
         sim_fail(s, "%s has a majority, and yields to voters that it has replaced", p->name);
 }
 
-/* Do candidates found a cluster anew, while no peer runs that has the history of @old? */
+/* Do candidates without directories found a cluster anew, while no peer runs that has the history
+ * of @old? */
 static bool founds_while_all_are_down(const struct sim *s, uint32_t group,
                                       const struct node_group *now, const struct sim_config *old)
 {
-    for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+    uint32_t in_memory = 0;
+    for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++) {
         if (q->up && q->had[group].log_era == old->era) return false;
-    return s->o.candidates && vsr_view_config(log_view_of(now)) == 1;
+        in_memory += (s->o.directories >> q->index & 1) == 0;
+    }
+    return s->o.candidates && in_memory >= s->o.bootstrap_expect &&
+           vsr_view_config(log_view_of(now)) == 1;
 }
 
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
@@ -180,26 +185,14 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
         /* The second cluster has an epoch and a history of its own. */
         if (sim_loss_barred(s)) s->loss_excused = true;
     }
-    if (sim_loss_barred(s) && !s->formed && s->o.candidates && !is_settled(old) &&
-        !roster_same_names(&old->roster, now->roster)) {
-        sim_fail_named(s, "founder_cut_off",
-                       "%s founds group %u with other founders, beside a first one that is cut off",
-                       p->name, group);
-        s->loss_excused = true;
-    }
+    if (sim_loss_barred(s) && !s->formed && s->o.candidates &&
+        !roster_same_names(&old->roster, now->roster))
+        s->founded_twice = s->loss_excused = true;
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);
-    if (sim_loss_barred(s) && founds_while_all_are_down(s, group, now, old)) {
-        sim_fail_named(s, "candidates_found_again",
-                       "%s founds group %u anew, though stopped voters have its history", p->name,
-                       group);
-        s->loss_excused = true;
-    }
-    if (sim_loss_barred(s) && s->o.voters % 2 != 0 && s->two_replaced) {
-        sim_fail_named(s, "replaced_voters_wake",
-                       "%s: group %u has a new era, though its voters have woken", p->name, group);
-        s->loss_excused = true;
-    }
+    /* These break an assumption of docs/reference/guarantees.md. Stories in identity/ bound the
+     * damage. */
+    if (founds_while_all_are_down(s, group, now, old) || s->two_replaced) s->loss_excused = true;
     if (sim_loss_barred(s) && s->o.voters % 2 != 0)
         sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
     bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;
@@ -216,9 +209,8 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
             continue;
         s->forked = unaware;
         if (unaware)
-            sim_fail_named(s, "removed_voter_serves",
-                           "%s has forgotten its removal, and begins an era beside %s", p->name,
-                           q->name);
+            sim_fail(s, "%s has forgotten its removal, and begins an era beside %s", p->name,
+                     q->name);
         else
             sim_fail(
                 s, "%s begins an era of group %u at op %" PRIu64 ", but %s has committed %" PRIu64,

@@ -81,6 +81,10 @@ void sim_role_sample(struct sim *s)
         if (!p->up || p->paused) continue;
         node_status(p->node, &now);
         p->was_ready |= now.ready;
+        if (now.ready && dun_id_is_none(s->served)) s->served = now.identity.id;
+        if (now.ready && s->founded_twice && !s->formed &&
+            !dun_id_equal(s->served, now.identity.id))
+            sim_fail(s, "%s serves a second cluster, which was founded beside the first", p->name);
         if (now.edge.turn == p->turn) continue;
         p->turn = now.edge.turn;
         if (s->edges != NULL) sim_edge_new_turn(s, p);

@@ -87,10 +87,9 @@ static void tell_gap(struct sim *s, struct sim_subscriber *u, const struct sim_p
                        p->name);
         s->forked = true;
     }
-    if (gap == GAP_EPOCH_CHANGED && s->sole_namesake && !honest(s, u, pos, gap)) {
-        sim_fail_named(s, "sole_voter_wakes", "%s serves the era of a replaced voter", p->name);
-        s->forked = true;
-    }
+    /* Two machines have run under the only voter's name, so each one's clients get a gap at the
+     * other. */
+    if (gap == GAP_EPOCH_CHANGED && s->sole_namesake && !honest(s, u, pos, gap)) s->forked = true;
     if (!honest(s, u, pos, gap))
         sim_fail(s,
                  "%s tells subscriber %u of %s '%s', which is not so: it saw epoch %" PRIu64

@@ -96,7 +96,8 @@ int backup_mark_restored(struct directory *d)
     struct restore r = {.dir = directory_descriptor(d)};
     bool has_files = false;
     if (files_visit_journal(r.dir, sync_file, &has_files) != 0 ||
-        sync_file(r.dir, FILES_SETTINGS, &(bool){false}) != 0)
+        sync_file(r.dir, FILES_SETTINGS, &(bool){false}) != 0 ||
+        sync_file(r.dir, FILES_BIRTH, &(bool){false}) != 0)
         return -1;
     errno = ENOENT;
     return has_files ? mark_restored(&r, "") : -1;

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "transport/disk/birth.h"
 #include "transport/disk/durable.h"
 #include "transport/disk/spare.h"
 
@@ -57,6 +58,7 @@ static int rename_file(struct directory *d, enum journal_lane lane, struct journ
     file.temporary = false;
     journal_file_name(file, final);
     directory_close_files(d, lane, final); /* which is how the temporary name begins too */
+    if (file.kind == JOURNAL_HEAD) birth_forget(d->fd);
     if (renameat(d->fd, name, d->fd, final) != 0) return -1;
     directory_forget_name(d, final);
     directory_expect_name(d, final);
@@ -85,7 +87,10 @@ static int create_file(struct directory *d, enum journal_lane lane, struct journ
 /* A power cut must not take a directory that was made just before the peer's first start. */
 static int sync_directory(struct directory *d)
 {
-    return atomic_exchange(&d->may_be_new, false) ? durable_sync(d->fd) : fsync(d->fd);
+    if (!atomic_exchange(&d->may_be_new, false)) return fsync(d->fd);
+    if (durable_sync(d->fd) != 0) return -1;
+    birth_record(d->fd);
+    return 0;
 }
 
 static int set_aside(struct directory *d, const char *reason, struct directory_outcome *outcome)

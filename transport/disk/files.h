@@ -12,6 +12,7 @@
 #define FILES_RESTORED "restored"
 #define FILES_RESTORING "restore.tmp"
 #define FILES_SETTINGS "retention" /* see spare.h */
+#define FILES_BIRTH "birth"        /* see birth.h */
 
 typedef int (*files_visit_fn)(int dir, const char *name, void *arg);
 

@@ -12,8 +12,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"two_clusters", LEVEL_DOWN, "two_clusters", "Two clusters",
          "stop all peers of the side that is to go; if they are to join the other, run dunlin "
          "store reset on each data directory, and start them again"},
-    [FINDING_NOT_JOINED] = {"not_joined", LEVEL_DOWN, "voters", "This peer has not joined",
-                            "start the others, and compare join and the cluster key"},
+    [FINDING_NOT_JOINED] =
+        {"not_joined", LEVEL_DOWN, "voters", "This peer has not joined",
+         "start the others, and compare join and the cluster key; at the first start of a new "
+         "cluster, candidates with data directories need dunlin cluster init"},
     [FINDING_NO_MAJORITY] =
         {"no_majority", LEVEL_DOWN, "voters", "No majority",
          "start the missing ones, and restart no running voter, which may hold the only copy of a "

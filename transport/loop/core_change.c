@@ -34,7 +34,9 @@ static void log_verdict(const struct dun_log *log, const struct hub_change *c)
                 refused ? c->verdict.code : "ok");
     else if (refused && !c->asked.dry_run)
         dun_log(log, DUN_LOG_INFO, "%s voters=%s code=%s",
-                c->asked.type == CHANGE_UPGRADE ? "upgrade_refused" : "voters_refused",
+                c->asked.type == CHANGE_UPGRADE ? "upgrade_refused"
+                : c->asked.type == CHANGE_INIT  ? "init_refused"
+                                                : "voters_refused",
                 names_text(&c->verdict.voters, names), c->verdict.code);
 }
 

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/thread.h"
+#include "transport/disk/birth.h"
 #include "transport/disk/directory.h"
 #include "transport/disk/spare.h"
 #include "transport/loop/disk_chores.h"
@@ -312,7 +313,8 @@ void disk_destroy(struct disk *d)
     dun_free(d);
 }
 
-static void log_report(const struct disk *d, const struct journal_report *r, uint64_t took_ms)
+static void log_report(const struct disk *d, const struct journal_report *r, bool copied,
+                       uint64_t took_ms)
 {
     static const char *const states[] = {[JOURNAL_EMPTY] = "empty",
                                          [JOURNAL_COMPLETE] = "complete",
@@ -331,14 +333,16 @@ static void log_report(const struct disk *d, const struct journal_report *r, uin
                 "id, and fetches the rest\"",
                 c->store_dir, r->file, r->offset, r->why);
     else if (r->verdict == JOURNAL_SHORT)
-        dun_log(c->log, DUN_LOG_WARN,
-                "disk_incomplete dir=%s why=\"%s, so this peer takes a new id\" remedy=\"%s\"",
-                c->store_dir,
-                r->restored ? "the files were restored" : "the last writes may be missing",
-                c->store_restored ? "leave --restored out of the next start"
-                : r->restored
-                    ? "none needed; to take the cluster back in time, restore at every voter"
-                    : "none needed: it fetches them from the others, or clients are told");
+        dun_log(
+            c->log, DUN_LOG_WARN,
+            "disk_incomplete dir=%s why=\"%s, so this peer votes under a new id\" remedy=\"%s\"",
+            c->store_dir,
+            r->restored ? "the files were restored"
+            : copied    ? "the files are a copy"
+                        : "the last writes may be missing",
+            c->store_restored ? "leave --restored out of the next start"
+            : r->restored ? "none needed; to take the cluster back in time, restore at every voter"
+                          : "none needed: it fetches them from the others, or clients are told");
 }
 
 dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *why, size_t why_size)
@@ -356,6 +360,7 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
                                .earlier_settings = &d->settings,
                                .wall_ms = dun_clock_wall_ms()};
     pthread_mutex_lock(&d->directory_lock);
+    c.copied = !discard && birth_shows_copy(directory_descriptor(d->directory));
     dun_err e = directory_read(d->directory, &c, &d->journal, &report, wrong, sizeof wrong);
     bool large = e != DUN_OK || directory_is_large_enough(d->directory, d->config->store_memory,
                                                           wrong, sizeof wrong);
@@ -364,7 +369,7 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
         (void)snprintf(why, why_size, "store.dir: %s", wrong);
         return DUN_E_CONFIG;
     }
-    log_report(d, &report, dun_clock_mono_ms() - start_ms);
+    log_report(d, &report, c.copied, dun_clock_mono_ms() - start_ms);
     disk_chores_log_loss(&report.loss, d->config);
     d->store = nc->store;
     d->settings_due = true;
@@ -449,6 +454,7 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
     wait_until_idle(d);
     pthread_mutex_lock(&d->directory_lock);
     directory_report_progress(d->directory, NULL);
+    birth_record(directory_descriptor(d->directory));
     dun_err e = directory_end_restore(d->directory);
     if (e != DUN_OK)
         (void)snprintf(why, why_size,
@@ -475,6 +481,7 @@ void disk_stop(struct disk *d, struct node *node)
     perform_all_due(d);
     record_settings(d);
     wait_until_idle(d);
+    birth_record(directory_descriptor(d->directory));
     disk_watchdog_stop(watchdog);
 }
 

@@ -127,8 +127,8 @@ static void route(struct session *s, const struct http_request *req)
 static bool is_admin_method(struct dun_slice path)
 {
     return dun_slice_is(path, "/api/voters_forget") || dun_slice_is(path, "/api/voters_change") ||
-           dun_slice_is(path, "/api/cluster_upgrade") || dun_slice_is(path, "/api/drain") ||
-           dun_slice_is(path, "/api/move_clients");
+           dun_slice_is(path, "/api/cluster_init") || dun_slice_is(path, "/api/cluster_upgrade") ||
+           dun_slice_is(path, "/api/drain") || dun_slice_is(path, "/api/move_clients");
 }
 
 /* The admin port cannot check the certificate that api.client_ca asks for. */

@@ -109,8 +109,8 @@ int earlier_backup_spare(const char *file, const struct new_backup *next)
     if (bytes == 0) return EXIT_FINE;
     struct backup_summary earlier = read_summary(file);
     uint64_t messages = next->summary.messages;
-    if (!next->force && earlier.messages != 0 &&
-        !dun_id_equal(earlier.cluster, next->summary.cluster))
+    /* A restore changes only the first half of a cluster's id. */
+    if (!next->force && earlier.messages != 0 && earlier.cluster.lo != next->summary.cluster.lo)
         return spare_other_cluster(file, &earlier, next);
     if (earlier.messages > 2 * messages)
         (void)snprintf(why, sizeof why, "has more messages (%" PRIu64 ", and now %" PRIu64 ")",

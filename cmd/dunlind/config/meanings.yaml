@@ -16,10 +16,10 @@
     The voters of a new cluster: a list of 1, 3, 5 or 7 names, or just their number. With a number, this peer is one of
     the [candidates](../run/operations.md#voters-without-a-list), which choose the voters among themselves.
 - key: bootstrap_expect
-  default_means: the value of `voters`
+  default_means: the value of `voters`, or a majority of the addresses in `join` if that is more
   meaning: >-
-    How many candidates must see each other before they create a cluster. It cannot be less than `voters`. To prevent a
-    [second cluster](../run/operations.md#when-a-second-cluster-can-arise), set it to more than half of all candidates.
+    How many [candidates](../run/operations.md#voters-without-a-list) must see each other before they found a cluster. It
+    cannot be less than `voters`. If `join` leads to only a few of many candidates, set it to more than half of all.
 - key: replace_after
   meaning: >-
     How long candidates wait before they [change the voters](../run/operations.md#voters-without-a-list), for example to

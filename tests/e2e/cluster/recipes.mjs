@@ -237,6 +237,7 @@ story('the group without a list replaces all its machines', () =>
     const file = groupFile(site);
     const group = [site.add(file), site.add(file), site.add(file)];
     await site.serve(...group, ...addEdges(site, edges));
+    assert.equal(await follow(site, 'Voters without a list', group[0], []), 'The cluster exists already.\n');
     await site.withoutLoss(async () => {
       for (let i = 0; i < 3 * ROUNDS; i++) {
         await site.halt('terminate', group.shift());

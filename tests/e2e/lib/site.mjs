@@ -8,7 +8,7 @@ import { movingSocket, sdkClient } from './client.mjs';
 import { dunlin } from './env.mjs';
 import { call } from './http.mjs';
 import { enter, startNameServer, startNetwork } from './lan.mjs';
-import { Cluster, Peer, scratchDir } from './peers.mjs';
+import { Cluster, Peer, run, scratchDir } from './peers.mjs';
 import { CONFIG, settled, startLoad } from './voters.mjs';
 import { until } from './wait.mjs';
 
@@ -80,6 +80,7 @@ class Site extends Cluster {
   serving = [];
   loads = [];
   #sockets = [];
+  #founded = false;
 
   constructor({ directories = false, replaceAfter }) {
     super({ peers: 0 });
@@ -118,8 +119,14 @@ class Site extends Cluster {
   }
 
   /** Starts those of @machines that do not run, and sends clients to each as soon as it is ready. */
-  serve(...machines) {
+  async serve(...machines) {
     this.launch(...machines);
+    const founder = this.directories && !this.#founded && machines.find(({ file }) => /^voters: \d/m.test(file));
+    this.#founded = true;
+    if (founder) {
+      const init = () => run(dunlin, ['cluster', 'init', '--server', founder.admin, '--api-key-file', this.apiKeyFile]).exited;
+      await until('the cluster is founded', 50_000, async () => (await init()).status === 0, { every: 100 });
+    }
     return Promise.all(machines.map(async (machine) => {
       await machine.ready(50_000, { every: 100 });
       this.#route([...new Set([...this.serving, machine])]);

@@ -66,6 +66,7 @@ story('a voter that has what the others lost in a rollback changes the epoch, an
   await call(n1, 'publish', { channel: 'a', data: 'first' });
   await Promise.all([n2.terminate(), n3.terminate()]);
   fs.cpSync(n3.dir, `${n3.dir}.snapshot`, { recursive: true });
+  fs.rmSync(`${n3.dir}.snapshot/birth`); // so it passes for the original, as a block snapshot does
   await Promise.all([n3.start().ready(), n1.ready()]);
   const { epoch } = await until('n1 and n3 acknowledge', 20_000, () => call(n1, 'publish', { channel: 'a', data: 'precious', idempotency_key: 'k' }));
   await Promise.all([n1.terminate(), n3.terminate()]);

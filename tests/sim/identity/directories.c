@@ -206,3 +206,53 @@ bool sim_view_starts_twice(bool trace)
 {
     return world_tell(view_starts_twice, 20, trace);
 }
+
+/* Clients have read beyond the copy, so its offsets must not be used again in their epoch. */
+static void sole_voter_from_copy(struct world *w)
+{
+    world_start(w, 0, (struct host_file){"n1", .voters = "1", .directory = true});
+    EXPECT(w, world_until_ready(w, "0", 10000) && world_publish_all(w, 0, "copied"));
+    memory_disk_copy(&w->hosts[1].disk, &w->hosts[0].disk);
+    EXPECT(w, world_publish(w, 0, 0, "lost"));
+    uint64_t epoch = w->reply.epoch;
+    world_crash(w, "0");
+    swap_disks(w, 0, 1);
+    w->hosts[0].copied = true;
+    world_restart(w, "0");
+    EXPECT(w, world_until_ready(w, "0", 10000) && world_publish(w, 0, 0, "new"));
+    EXPECT(w, w->reply.epoch != epoch && world_count(w, 0, "copied") == WORLD_CHANNELS);
+}
+
+bool sim_sole_voter_from_copy(bool trace)
+{
+    return world_tell(sole_voter_from_copy, 2, trace);
+}
+
+/* Each voter in turn moves its directory to a new disk. */
+static void directories_move(struct world *w)
+{
+    static const char *const hosts[] = {"0", "1", "2"};
+    struct host_file file = trio;
+    if (world_draw(w, 2)) file.join = "0"; /* Then only the others can find the first voter. */
+    world_start_voters(w, "012", file);
+    EXPECT(w, world_until_ready(w, "012", 10000) && world_publish_all(w, 0, "old"));
+    uint64_t epoch = w->reply.epoch;
+    struct dun_id id = world_status(w, 0).identity.id;
+    for (uint32_t i = 0; i < 3; i++) {
+        world_crash(w, hosts[i]);
+        world_run(w, world_draw(w, 2) ? 120000 : world_draw(w, 3000));
+        EXPECT(w, world_draw(w, 2) || world_publish_all(w, (i + 1) % 3, hosts[i]));
+        w->hosts[i].copied = true;
+        world_restart(w, hosts[i]);
+        EXPECT(w, world_until_ready(w, "012", 20000));
+    }
+    EXPECT(w, world_publish_all(w, 0, "new") && w->reply.epoch == epoch);
+    EXPECT(w, dun_id_equal(id, world_status(w, 0).identity.id) && world_same_cluster(w, "012"));
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "old") == WORLD_CHANNELS && !world_set_aside(w, i, "old"));
+}
+
+bool sim_directories_move(bool trace)
+{
+    return world_tell(directories_move, 16, trace);
+}

@@ -1,4 +1,5 @@
 /* tests/sim/identity/foundings.c: how a cluster begins, and how a second one must not (C5, C6). */
+#include "cluster/roster.h"
 #include "tests/sim/identity/stories.h"
 #include "tests/sim/identity/world.h"
 
@@ -20,6 +21,7 @@ static void founder_dies(struct world *w)
     static const char *const others[] = {"123", "023", "013", "012"};
     struct host_file file = {.voters_wanted = 3, .join = "0123", .directory = world_draw(w, 2)};
     world_start_voters(w, "0123", file);
+    EXPECT(w, !file.directory || world_init(w, world_draw(w, 4)));
     uint32_t victim = (until_founded(w, 4) + world_draw(w, 2) * world_draw(w, 4)) % 4;
     world_run(w, world_draw(w, 3 * (uint32_t)w->delay_ms_max));
     world_crash(w, (char[]){(char)('0' + victim), '\0'});
@@ -33,25 +35,70 @@ bool sim_founder_dies(bool trace)
     return world_tell(founder_dies, 40, trace);
 }
 
-/* The founder is cut off before any other candidate has heard of its cluster. */
+/* The founder is cut off, alone or with a second founder, before the others have heard of its
+ * cluster. */
 static void founder_cut_off(struct world *w)
 {
-    static const char *const others[] = {"123", "023", "013", "012"};
-    world_start_voters(w, "0123", (struct host_file){.voters_wanted = 3, .join = "0123"});
-    uint32_t founder = until_founded(w, 4);
-    world_cut(w, (char[]){(char)('0' + founder), '\0'}, others[founder], true);
-    for (uint32_t i = 0; i < w->packet_count; i++)
-        if (w->packets[i].from == founder) w->packets[i].at_ms = UINT64_MAX;
-    (void)world_until_ready(w, others[founder], 40000);
-    struct dun_id theirs = world_status(w, (founder + 1) % 4).identity.id;
-    EXPECT_NAMED(w, "founder_cut_off",
-                 dun_id_is_none(theirs) ||
-                     dun_id_equal(theirs, world_status(w, founder).identity.id));
+    struct host_file file = {.voters_wanted = 3, .join = "01234", .directory = world_draw(w, 2)};
+    world_start_voters(w, "01234", file);
+    EXPECT(w, !file.directory || world_init(w, world_draw(w, 5)));
+    uint32_t founder = until_founded(w, 5), second = founder;
+    struct node_group first;
+    node_group(w->hosts[founder].node, 0, &first);
+    for (uint32_t tries = world_draw(w, 4) == 0 ? 0 : 100; tries > 0 && second == founder; tries--)
+        second = (uint32_t)(first.roster->names[world_draw(w, 3)][1] - '1');
+    char cut[3] = {(char)('0' + founder), (char)('0' + second)}, others[5] = "";
+    for (uint32_t i = 0; i < 5; i++)
+        if (i != founder && i != second) others[strlen(others)] = (char)('0' + i);
+    world_cut(w, cut, others, true);
+    for (struct world_packet *k = w->packets; k < w->packets + w->packet_count; k++)
+        if (k->from == founder && k->to != second) k->to = HOSTS - 1;
+    EXPECT(w, world_until_ready(w, others, 40000) &&
+                  world_publish_all(w, (uint32_t)(others[0] - '0'), "m"));
+    if (file.directory && world_draw(w, 2)) world_restart(w, cut);
+    EXPECT(w, !world_until_ready(w, cut + 1, 5000) && !world_publish(w, founder, 0, "apart"));
+    world_cut(w, cut, others, false);
+    EXPECT(w, world_until_ready(w, "01234", 40000) && world_same_cluster(w, "01234"));
+    EXPECT(w, world_publish_all(w, founder, "last"));
 }
 
 bool sim_founder_cut_off(bool trace)
 {
-    return world_tell(founder_cut_off, 4, trace);
+    return world_tell(founder_cut_off, 24, trace);
+}
+
+/* The same cut comes a little later, when some of the others have seen the cluster. */
+static void founders_cut_off_later(struct world *w)
+{
+    world_start_voters(w, "01234", (struct host_file){.voters_wanted = 3, .join = "01234"});
+    uint32_t founder = until_founded(w, 5), second = founder, third = 0;
+    struct node_group first;
+    node_group(w->hosts[founder].node, 0, &first);
+    for (uint32_t k = 0; k < 3; k++) {
+        uint32_t host = (uint32_t)(first.roster->names[k][1] - '1');
+        if (host != founder) *(second == founder ? &second : &third) = host;
+    }
+    char cut[3] = {(char)('0' + founder), (char)('0' + second)}, others[4] = "";
+    for (uint32_t i = 0; i < 5; i++)
+        if (i != founder && i != second) others[strlen(others)] = (char)('0' + i);
+    world_cut(w, (char[]){(char)('0' + third), '\0'}, "01234", true);
+    for (struct world_packet *k = w->packets; k < w->packets + w->packet_count; k++)
+        if (k->to == third) k->to = HOSTS - 1;
+    for (uint32_t i = 0; i < 5; i++) /* No spare gets a session. */
+        if (i != founder && i != second) world_close_port(w, i, true);
+    world_run(w, world_draw(w, 1000));
+    world_cut(w, cut, others, true);
+    world_run(w, 5000);
+    world_cut(w, others, others, false);
+    for (int i = 0; i < 400; i++, world_run(w, 100))
+        EXPECT(w, !world_status(w, founder).ready || !world_status(w, third).ready);
+    world_cut(w, cut, others, false);
+    EXPECT(w, world_until_ready(w, "01234", 60000) && world_same_cluster(w, "01234"));
+}
+
+bool sim_founders_cut_off_later(bool trace)
+{
+    return world_tell(founders_cut_off_later, 24, trace);
 }
 
 /* A first primary's wall clock is far ahead, but it is deposed before the others hear of that. Its
@@ -139,6 +186,7 @@ static void existing(struct world *w)
 {
     struct host_file file = {.voters_wanted = 3, .join = "012345", .directory = true};
     world_start_voters(w, "012", file);
+    EXPECT(w, world_init(w, 0));
     EXPECT(w, world_until_ready(w, "012", 10000) && world_publish_all(w, 0, "old"));
     world_cut(w, "012", "345", true);
     file = (struct host_file){.join = file.join, .existing = true, .directory = true};
@@ -152,6 +200,8 @@ static void existing(struct world *w)
     }
     EXPECT(w, !world_until_ready(w, "3", 20000) &&
                   strstr(world_status(w, 3).reason, "existing") != NULL);
+    EXPECT(w, strcmp(world_ask(w, 3, (struct change){.type = CHANGE_INIT}).code,
+                     "not_a_candidate") == 0);
     world_cut(w, "012", "345", false);
     EXPECT(w, world_until_ready(w, "012345", 30000) && world_count(w, 5, "old") == WORLD_CHANNELS);
 }

@@ -131,6 +131,14 @@ static void restore_at_minority(struct world *w)
     restore(w, "0", true);
     world_run(w, world_draw(w, 2) * 5000);
     world_cut(w, "0", "12", false);
+    world_run(w, 10000);
+    /* If it has gone on alone, it keeps its files for the operator. */
+    if (!world_same_cluster(w, "012")) {
+        EXPECT(w, was_alone && strcmp(world_status(w, 0).code, "other_cluster") == 0);
+        world_crash(w, "0");
+        empty_disk(&w->hosts[0]);
+        world_restart(w, "0");
+    }
     expect_history(w, "012", true);
     EXPECT(w, world_epoch(w, 0, 0) == epoch && w->hosts[1].restarts == 0);
 }
@@ -138,4 +146,57 @@ static void restore_at_minority(struct world *w)
 bool sim_restore_at_minority(bool trace)
 {
     return world_tell(restore_at_minority, 16, trace);
+}
+
+/* A test cluster has production's files and key, and perhaps its names. The two can reach each
+ * other, at once or later. */
+static void restored_copy_meets_original(struct world *w)
+{
+    bool renamed = world_draw(w, 2);
+    uint32_t how = world_draw(w, renamed ? 2 : 3);
+    start_and_back_up(w, "0123", "123");
+    if (world_draw(w, 3) == 0) { /* Production has been restored since. */
+        restore(w, "012", true);
+        expect_history(w, "0123", false);
+    }
+    uint32_t restarts = world_restarts(w);
+    world_start(w, 7, (struct host_file){"e1", .join = "012"});
+    EXPECT(w, world_until_ready(w, "7", 10000) && world_publish_all(w, 0, "newer"));
+    uint64_t epoch = w->reply.epoch;
+    world_cut(w, "456", "01237", world_draw(w, 2));
+    for (uint32_t i = 0; i < 3; i++) {
+        struct host *h = &w->hosts[4 + i];
+        memory_disk_copy(&h->disk, &w->hosts[how == 2 ? i : BACKUP].disk);
+        h->restored = how != 2;
+        h->from_backup = how == 0;
+        h->copied = how == 2;
+        const char *name = renamed ? (const char *[]){"n5", "n6", "n7"}[i] : w->hosts[i].file.name;
+        world_start(
+            w, 4 + i,
+            (struct host_file){name, renamed ? "567" : "123", "01234567", .directory = true});
+        world_run(w, world_draw(w, 2) * world_draw(w, 5000));
+    }
+    EXPECT(w, world_until_ready(w, "456", 20000) && world_publish_all(w, 4, "test"));
+    world_cut(w, "456", "01237", false);
+    for (int i = 0; i < 400; i++, world_run(w, 100))
+        EXPECT(w, world_until_ready(w, "01237", 10));
+    for (const char *const *host = (const char *[]){"0", "1", NULL}; *host != NULL; host++) {
+        /* Its directory has moved, and the test cluster reaches it first. */
+        w->hosts[**host - '0'].copied = true;
+        world_cut(w, *host, "01237", true);
+        world_restart(w, *host);
+        world_run(w, 3000);
+        world_cut(w, *host, "01237", false);
+        EXPECT(w, world_until_ready(w, "01237", 30000) && world_same_cluster(w, "01237"));
+    }
+    EXPECT(w, world_publish_all(w, 7, "final") && w->reply.epoch == epoch &&
+                  world_restarts(w) == restarts);
+    for (uint32_t i = 0; i < 4; i++)
+        EXPECT(w, world_count(w, i, "newer") + world_count(w, i, "final") == 2 * WORLD_CHANNELS &&
+                      world_count(w, i, "test") == 0);
+}
+
+bool sim_restored_copy_meets_original(bool trace)
+{
+    return world_tell(restored_copy_meets_original, 24, trace);
 }

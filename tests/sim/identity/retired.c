@@ -170,31 +170,67 @@ bool sim_force_outranks_change(bool trace)
     return world_tell(force_outranks_change, 4, trace);
 }
 
-/* The only voter freezes, and another machine serves under its name for a while. */
+/* This breaks the second assumption: the only voter freezes, and another machine serves under its
+ * name for a while. The first keeps its history, under an epoch that tells the other's clients of a
+ * gap. */
 static void sole_voter_wakes(struct world *w)
 {
-    struct host_file file = {.name = "n1", .voters = "1", .join = "01"};
+    struct host_file file = {
+        .name = "n1", .voters = "1", .join = "01", .directory = world_draw(w, 2)};
     world_start(w, 0, file);
     EXPECT(w, world_until_ready(w, "0", 20000) && world_publish(w, 0, 0, "old"));
-    uint64_t old_epoch = world_epoch(w, 0, 0);
+    uint64_t old_epoch = w->reply.epoch;
     struct node *frozen = w->hosts[0].node;
     w->hosts[0].node = NULL;
     world_start(w, 1, file);
     EXPECT(w, world_until_ready(w, "1", 20000) && world_publish(w, 1, 0, "new"));
-    EXPECT(w, world_epoch(w, 1, 0) > old_epoch);
+    EXPECT(w, w->reply.epoch != old_epoch);
     world_crash(w, "1");
     w->hosts[0].node = frozen;
-    world_run(w, 1000);
-    EXPECT_NAMED(w, "sole_voter_wakes",
-                 !world_status(w, 0).ready || world_epoch(w, 0, 0) != old_epoch);
+    EXPECT(w, world_until_ready(w, "0", 20000) && world_publish(w, 0, 0, "last"));
+    EXPECT(w, w->reply.epoch == old_epoch && w->reply.seq == 2 && world_count(w, 0, "old") == 1);
 }
 
 bool sim_sole_voter_wakes(bool trace)
 {
-    return world_tell(sole_voter_wakes, 1, trace);
+    return world_tell(sole_voter_wakes, 4, trace);
 }
 
-/* n2 replaces the only voter, whose slow disk has not heard of that when the power fails. */
+/* So does this: empty peers start under the names of two frozen voters, and die. No message is
+ * lost. */
+static void replaced_voters_wake(struct world *w)
+{
+    world_start_voters(w, "012", trio);
+    EXPECT(w, world_until_ready(w, "012", 10000) && world_publish_all(w, 0, "old"));
+    uint64_t era = first_group(w, 0).era;
+    w->hosts[1].frozen = w->hosts[2].frozen = true;
+    world_run(w, 8000);
+    world_start(w, 3, w->hosts[1].file);
+    world_start(w, 4, w->hosts[2].file);
+    for (int ms = 0; ms < 20000 && first_group(w, 0).era == era; ms++)
+        world_run(w, 1);
+    EXPECT(w, first_group(w, 0).era != era);
+    world_run(w, world_draw(w, 2) * world_draw(w, 2000));
+    world_crash(w, "34");
+    world_run(w, 8000);
+    w->hosts[1].frozen = w->hosts[2].frozen = false;
+    world_run(w, 10000);
+    if (!world_until_ready(w, "012",
+                           40000)) { /* They report two clusters, and the operator ends one. */
+        EXPECT(w, strcmp(world_status(w, 1).code, "later_era") == 0);
+        restart_empty(w, "12");
+    }
+    EXPECT(w, world_until_ready(w, "012", 20000) && world_publish_all(w, 1, "new"));
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "old") + world_count(w, i, "new") == 2 * WORLD_CHANNELS);
+}
+
+bool sim_replaced_voters_wake(bool trace)
+{
+    return world_tell(replaced_voters_wake, 12, trace);
+}
+
+/* n2 replaces the only voter, whose disk is slow. Its power fails as soon as n2 has taken over. */
 static void removed_voter_serves(struct world *w)
 {
     struct host_file file = {
@@ -204,18 +240,17 @@ static void removed_voter_serves(struct world *w)
     world_start(w, 1, file);
     EXPECT(w, world_until_ready(w, "01", 20000) && world_publish_all(w, 0, "old"));
     world_run(w, 3000);
-    w->hosts[0].slower_ms = 60000;
+    w->hosts[0].slower_ms = world_draw(w, 2) * world_draw(w, 4000);
     struct change swap = {.add = world_names("2"), .remove = world_names("1")};
-    EXPECT(w, world_ask(w, 0, swap).code[0] == '\0' && world_until_voters(w, 1, "2", 15000));
+    EXPECT(w, world_ask(w, 0, swap).code[0] == '\0' && world_until_voters(w, 1, "2", 60000));
     world_crash(w, "0");
     w->hosts[0].slower_ms = 0;
     world_cut(w, "0", "1", true);
     world_restart(w, "0");
-    EXPECT(w, world_publish_all(w, 1, "new"));
-    EXPECT_NAMED(w, "removed_voter_serves", !world_until_ready(w, "0", 20000));
+    EXPECT(w, world_publish_all(w, 1, "new") && !world_until_ready(w, "0", 20000));
 }
 
 bool sim_removed_voter_serves(bool trace)
 {
-    return world_tell(removed_voter_serves, 2, trace);
+    return world_tell(removed_voter_serves, 12, trace);
 }

@@ -14,6 +14,7 @@ bool sim_names_differ(bool trace);
 /* foundings.c */
 bool sim_founder_dies(bool trace);
 bool sim_founder_cut_off(bool trace);
+bool sim_founders_cut_off_later(bool trace);
 bool sim_deposed_founder(bool trace);
 bool sim_foundings_race(bool trace);
 bool sim_existing(bool trace);
@@ -21,18 +22,27 @@ bool sim_single_founder_returns(bool trace);
 bool sim_given_up_returns(bool trace);
 bool sim_force_beside_living(bool trace);
 
+/* quorums.c */
+bool sim_new_machines_wait(bool trace);
+bool sim_split_at_start(bool trace);
+bool sim_init_at_both_sides(bool trace);
+bool sim_candidates_come_back(bool trace);
+bool sim_strangers_found_again(bool trace);
+
 /* retired.c */
 bool sim_retired_return(bool trace);
 bool sim_edge_finds_retired(bool trace);
 bool sim_vote_overtaken(bool trace);
 bool sim_force_outranks_change(bool trace);
 bool sim_sole_voter_wakes(bool trace);
+bool sim_replaced_voters_wake(bool trace);
 bool sim_removed_voter_serves(bool trace);
 
 /* restores.c */
 bool sim_restore_beside_spare(bool trace);
 bool sim_restore_skips_voter(bool trace);
 bool sim_restore_at_minority(bool trace);
+bool sim_restored_copy_meets_original(bool trace);
 
 /* directories.c */
 bool sim_unmounted_volumes(bool trace);
@@ -40,6 +50,8 @@ bool sim_wrong_directory(bool trace);
 bool sim_started_alone(bool trace);
 bool sim_rolled_back(bool trace);
 bool sim_view_starts_twice(bool trace);
+bool sim_sole_voter_from_copy(bool trace);
+bool sim_directories_move(bool trace);
 
 /* clocks.c */
 bool sim_wrong_clock(bool trace);

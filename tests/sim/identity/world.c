@@ -17,14 +17,12 @@ static uint32_t index_of(char digit)
     return (uint32_t)(digit - '0');
 }
 
-void world_expect(struct world *w, const char *check, bool holds, const char *text,
-                  const char *file, int line)
+void world_expect(struct world *w, bool holds, const char *text, const char *file, int line)
 {
     if (holds || w->failed) return;
-    w->failed = check == NULL || !sim_open_is_listed(check);
-    printf("seed=%" PRIu64 " %s%s%s at %" PRIu64 " ms, %s:%d: %s\n", w->seed,
-           w->failed ? "VIOLATION" : "OPEN FAULT", check != NULL ? " of sim/" : "",
-           check != NULL ? check : "", w->now_ms, file, line, text);
+    w->failed = true;
+    printf("seed=%" PRIu64 " VIOLATION at %" PRIu64 " ms, %s:%d: %s\n", w->seed, w->now_ms, file,
+           line, text);
     for (uint32_t i = 0; w->trace && i < HOSTS; i++)
         if (w->hosts[i].node != NULL) printf("host %u: %s\n", i, world_status(w, i).reason);
 }
@@ -80,12 +78,13 @@ static void open_files(struct host *h, struct node_config *c, bool discard)
                                 .always = !h->file.background,
                                 .restored = h->restored,
                                 .from_backup = h->from_backup,
+                                .copied = h->copied,
                                 .discard = discard,
                                 .segment_bytes = h->file.segment_bytes,
                                 .wall_ms = wall_ms(h)};
     dun_err e = journal_open(&h->journal, &jc, &reader, &report);
     DUN_ASSERT(e == DUN_OK);
-    h->restored = h->from_backup = false;
+    h->restored = h->from_backup = h->copied = false;
     c->journal = h->journal;
     c->id = journal_id(h->journal);
 }
@@ -447,6 +446,13 @@ struct change_verdict world_force(struct world *w, uint32_t host, const char *vo
         world_run(w, 100);
     }
     return verdict;
+}
+
+bool world_init(struct world *w, uint32_t host)
+{
+    for (int ms = 0; ms < 10000 && !w->failed; ms += 100, world_run(w, 100))
+        if (world_ask(w, host, (struct change){.type = CHANGE_INIT}).code[0] == '\0') return true;
+    return false;
 }
 
 struct change_verdict world_forget(struct world *w, uint32_t host, const char *name)

@@ -44,11 +44,11 @@ struct host {
     bool serves_old_levels; /* it gossips as a release up to 0.5.0 does */
     uint32_t files_level;   /* unless 0, it reads its files as if they were founded at this level */
     bool files_lack_id;     /* it reads its files as if they had disk format 1 */
-    bool restored, from_backup; /* as in struct journal_config, for the next start only */
-    uint32_t restarts;          /* that the node asked for */
-    uint64_t slower_ms;         /* that its disk adds to each batch */
-    uint32_t unnumbered;        /* messages with skip_history that it has handed to its clients */
-    uint32_t misses;            /* times that it has told them of missed ones */
+    bool restored, from_backup, copied; /* as in struct journal_config, for the next start only */
+    uint32_t restarts;                  /* that the node asked for */
+    uint64_t slower_ms;                 /* that its disk adds to each batch */
+    uint32_t unnumbered; /* messages with skip_history that it has handed to its clients */
+    uint32_t misses;     /* times that it has told them of missed ones */
     const struct journal_batch *batches[JOURNAL_LANES];
     uint64_t synced_ms[JOURNAL_LANES]; /* when they are done */
 };
@@ -79,12 +79,8 @@ struct world {
 
 /* Tells @story with the seeds 1 to @seeds, or a multiple by DUN_SIM_STORIES. true: all held. */
 bool world_tell(void (*story)(struct world *w), uint32_t seeds, bool trace);
-#define EXPECT(w, ...) world_expect((w), NULL, (__VA_ARGS__), #__VA_ARGS__, __FILE__, __LINE__)
-/* The check of a known fault. As with sim_fail_named(), the story goes on if sim/@check is listed. */
-#define EXPECT_NAMED(w, check, ...) \
-    world_expect((w), (check), (__VA_ARGS__), #__VA_ARGS__, __FILE__, __LINE__)
-void world_expect(struct world *w, const char *check, bool holds, const char *text,
-                  const char *file, int line);
+#define EXPECT(w, ...) world_expect((w), (__VA_ARGS__), #__VA_ARGS__, __FILE__, __LINE__)
+void world_expect(struct world *w, bool holds, const char *text, const char *file, int line);
 uint32_t world_draw(struct world *w, uint32_t count); /* 0 to @count - 1 */
 
 /* Sets of hosts are strings of their indexes. */
@@ -113,6 +109,8 @@ struct voter_names world_names(const char *voters); /* as in struct host_file */
 struct change_verdict world_ask(struct world *w, uint32_t host, struct change c);
 /* @voters as in struct host_file. The verdict of the last try. */
 struct change_verdict world_force(struct world *w, uint32_t host, const char *voters);
+/* As `dunlin cluster init`, but it does not wait for the founding. true: @host has accepted it. */
+bool world_init(struct world *w, uint32_t host);
 struct change_verdict world_forget(struct world *w, uint32_t host, const char *name);
 
 void world_reload(struct world *w, uint32_t host); /* the namespaces and `together` of its file */

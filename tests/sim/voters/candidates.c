@@ -7,12 +7,14 @@ enum { REPLACE_AFTER_MS = 6000, CHANGE_MS = 4000 };
 /* Its zone is a, b or c, by its host. */
 static void start_candidate(struct world *w, uint32_t host, bool directory)
 {
+    bool is_first =
+        w->hosts[host].boot == 0 && host < 3; /* Most join addresses of a founder must answer. */
     static const char *const names[] = {"n0", "n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"};
     static const char *const zones[] = {"a", "b", "c"};
     world_start(w, host,
-                (struct host_file){names[host], .join = "0123456789", .voters_wanted = 3,
-                                   .directory = directory, .zone = zones[host % 3],
-                                   .replace_after_ms = REPLACE_AFTER_MS});
+                (struct host_file){names[host], .join = is_first ? "012" : "0123456789",
+                                   .voters_wanted = 3, .directory = directory,
+                                   .zone = zones[host % 3], .replace_after_ms = REPLACE_AFTER_MS});
 }
 
 #define ONLY(host) ((char[]){(char)('0' + (host)), '\0'})
@@ -21,6 +23,8 @@ static void start_group(struct world *w, uint32_t count, bool directories)
 {
     for (uint32_t i = 0; i < count; i++) {
         start_candidate(w, i, directories);
+        w->hosts[i].file.join = "0123456789";
+        if (i == 2 && directories) EXPECT(w, world_init(w, i));
         if (i >= 2) EXPECT(w, world_until_ready(w, i == 2 ? "012" : ONLY(i), 15000));
     }
     world_run(w, 1000);

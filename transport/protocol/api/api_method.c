@@ -488,6 +488,7 @@ static const struct method {
     {"rpc", rpc, ALWAYS},
     {"voters_forget", api_voters_forget, ALWAYS},
     {"voters_change", api_voters_change, ALWAYS},
+    {"cluster_init", api_cluster_init, ALWAYS},
     {"cluster_upgrade", api_cluster_upgrade, ALWAYS},
     {"drain", api_drain, ALWAYS},
     {"move_clients", api_move_clients, ALWAYS},

@@ -55,7 +55,8 @@ static dun_err read_member(const struct json_member *m, struct dun_buf *scratch,
 {
     if (m->type == JSON_NULL) return DUN_OK;
     if (json_key_is(m->key, "dry_run")) return read_flag(m->value, &c->asked.dry_run, why);
-    if (c->asked.type == CHANGE_UPGRADE) return refuse(why, "the only member is dry_run");
+    if (c->asked.type == CHANGE_UPGRADE || c->asked.type == CHANGE_INIT)
+        return refuse(why, "the only member is dry_run");
     if (json_key_is(m->key, "force")) return read_flag(m->value, &c->asked.force, why);
     if (json_key_is(m->key, "set")) return read_names(m->value, scratch, &c->asked.names, why);
     if (json_key_is(m->key, "add")) return read_names(m->value, scratch, &c->asked.add, why);
@@ -165,10 +166,21 @@ dun_err api_voters_forget(struct session *s, struct dun_slice body, struct api_r
     return DUN_OK;
 }
 
-dun_err api_cluster_upgrade(struct session *s, struct dun_slice body, struct api_refusal *why)
+static dun_err change_cluster(struct session *s, enum change_type type, struct dun_slice body,
+                              struct api_refusal *why)
 {
-    struct hub_change c = {.asked.type = CHANGE_UPGRADE};
+    struct hub_change c = {.asked.type = type};
     dun_err e = read_request(body, &s->hub->scratch, &c, why);
     if (e == DUN_OK) run_change(s, &c);
     return e;
+}
+
+dun_err api_cluster_init(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    return change_cluster(s, CHANGE_INIT, body, why);
+}
+
+dun_err api_cluster_upgrade(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    return change_cluster(s, CHANGE_UPGRADE, body, why);
 }

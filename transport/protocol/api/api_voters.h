@@ -6,6 +6,7 @@
 
 dun_err api_voters_change(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_voters_forget(struct session *s, struct dun_slice body, struct api_refusal *why);
+dun_err api_cluster_init(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_cluster_upgrade(struct session *s, struct dun_slice body, struct api_refusal *why);
 
 #endif

@@ -66,6 +66,25 @@ static void a_peer_that_took_itself_for_all_asks_whoever_appears_later(void **st
     swim_destroy(s);
 }
 
+static void the_reach_counts_only_addresses_of_our_own_family(void **state)
+{
+    (void)state;
+    static const struct swim_seed_addr seeds[] = {{"other:1", "all:1"},
+                                                  {"[fd00::1]:1", "all:1"},
+                                                  {"me:1", "all:1"},
+                                                  {"[fd00::2]:1", "all:1"},
+                                                  {"it:1", "all:1"}};
+    struct swim *s = create(NULL);
+    const struct swim_out *out;
+    set(s, seeds, 4, &out);
+    struct swim_seed_reach reach = swim_seed_reach(s);
+    assert_true(reach.all == 2 && reach.silent == 1);
+    assert_string_equal(reach.first, "me");
+    set(s, seeds, 5, &out);
+    assert_string_equal(swim_seed_reach(s).first, "");
+    swim_destroy(s);
+}
+
 /* Two peers whose names lead to each other only after both have settled alone. */
 static void peers_that_settled_alone_become_one_cluster(void **state)
 {
@@ -196,6 +215,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nobody_is_alone_before_the_names_are_looked_up),
         cmocka_unit_test(a_peer_that_took_itself_for_all_asks_whoever_appears_later),
+        cmocka_unit_test(the_reach_counts_only_addresses_of_our_own_family),
         cmocka_unit_test(peers_that_settled_alone_become_one_cluster),
         cmocka_unit_test(an_answer_counts_for_the_seed_that_was_asked),
         cmocka_unit_test(what_is_no_address_changes_nothing),
