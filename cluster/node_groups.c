@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "store/internal_channels.h"
+#include "store/retention/holds.h"
 #include "store/sessions/clean.h"
 #include "store/state_memory.h"
 
@@ -270,6 +271,7 @@ static struct dun_blob *own_barrier(struct node *n, uint32_t group, uint64_t clo
 {
     char name[STORE_INTERNAL_NAME_MAX];
     struct dun_buf requests = {};
+    store_holds_linger(n->local.config.store, group, clock_ms, &requests);
     if (requests.len == 0 && group == 0 && confirm_is_unrecorded(&n->identity))
         dun_buf_str(&requests, "0");
     if (requests.len == 0) return nullptr;

@@ -55,4 +55,12 @@ static inline uint64_t store_namespace_meta_ttl_ms(const struct store_namespace 
     return ns->history_meta_ttl_ms != 0 ? ns->history_meta_ttl_ms : STORE_META_TTL_MS;
 }
 
+/* After so long without a publish, a channel is dropped. It is kept for at least as long as its
+ * history. */
+static inline uint64_t store_namespace_idle_ms(const struct store_namespace *ns)
+{
+    uint64_t ms = store_namespace_meta_ttl_ms(ns);
+    return ms > ns->history_ttl_ms ? ms : ns->history_ttl_ms;
+}
+
 #endif

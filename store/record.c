@@ -118,7 +118,7 @@ dun_err store_read_slot(struct mp_reader *r, struct store_group *g, uint32_t *ne
         (floor == 0 && count == 0) || count % PLACE_ELEMENTS != 0)
         return DUN_E_MALFORMED;
     *next = (uint32_t)slot + 1;
-    g->parked.slots[slot].floor = floor;
+    store_parked_load_floor(&g->parked, (uint32_t)slot, floor);
     for (uint32_t i = 0; i < count / PLACE_ELEMENTS; i++) {
         struct store_place place = {.tag = mp_read_uint(r), .epoch = mp_read_uint(r)};
         uint64_t seq = mp_read_uint(r);

@@ -30,6 +30,12 @@
     /* A peer asks for a hold on each channel that it serves, so other channels cannot change its  \
      * epoch. */                                                                                   \
     X(CHANNEL_IS_HELD, no_holds, "a channel with subscribers loses its position")                  \
+    X(HOLD_OUTLASTS_READER, hold_ends_early, "a hold ends while its client may still return")      \
+    /* A reader at offset 0 may follow its channel into a later epoch, unless a message may have   \
+     * been forgotten. */                                                                          \
+    X(EMPTY_POSITION_MOVES, empty_position_lost, "other channels cause a gap in an empty one")     \
+    X(FORGOTTEN_IS_NOTED, forgotten_unnoted, "a forgotten message causes no gap")                  \
+    X(EPOCH_ENDS_POSITIONS, empty_survives_epoch, "an empty position outlasts a loss")             \
     /* A last value can be read after the history has let that message go. */                      \
     X(VALUE_OUTLIVES_HISTORY, value_evicted, "a last value goes with the history")                 \
     /* A channel with a last value is not dropped, however long it is idle. */                     \

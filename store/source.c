@@ -22,6 +22,7 @@ enum log_verdict log_compare(const struct log_query *q, struct log_span *out)
     bool other_epoch = q->epoch != 0 && q->epoch != pos->epoch;
     bool ahead = q->trust != LOG_PLACED && q->seq > log_end(pos);
     if ((other_epoch || ahead) && q->trust == LOG_UNSYNCED) return LOG_SYNC_FIRST;
+    if (other_epoch && q->seq == 0 && pos->continues) return LOG_MOVED;
     /* Before moved_seq, a feed's channel had messages in another partition. */
     if (other_epoch || (q->seq < pos->moved_seq && !q->newest_only))
         out->loss = LOG_OTHER_EPOCH;

@@ -633,6 +633,15 @@ uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_
     return 1;
 }
 
+bool store_epoch_continues(const struct store *s, uint32_t group, struct dun_slice channel,
+                           uint64_t epoch)
+{
+    const struct store_group *g = &s->groups[group];
+    if (epoch == 0 || RULE_IF(EPOCH_ENDS_POSITIONS, epoch < g->epoch_floor)) return false;
+    return RULE_IF(EMPTY_POSITION_MOVES, epoch < store_log_position(s, group, channel).epoch) &&
+           !store_parked_may_have_forgotten(&g->parked, store_place_key(channel), epoch);
+}
+
 uint64_t store_ask_hold(const struct store *s, uint32_t group, struct dun_slice channel,
                         struct dun_buf *requests)
 {

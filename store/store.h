@@ -181,11 +181,21 @@ struct store_position {
     bool lags;    /* in an edge's cache: the watermark does not cover this channel */
     /* In a page of a tree: what is missing was in a dropped channel, which may not have matched. */
     bool forgotten;
+    /* A reader at offset 0 of the epoch that was asked about, which is an earlier one, has missed
+     * nothing. */
+    bool continues;
+    /* In a page of a tree: the edge's cache has got the channel's messages up to `seq`. */
+    bool complete;
 };
 
 /* Reader. The position of a channel, even if it was dropped. */
 struct store_position store_position(const struct store *s, uint32_t group,
                                      struct dun_slice channel);
+
+/* Reader. The value of store_position.continues for @epoch. @channel is replicated, and in no
+ * tree. */
+bool store_epoch_continues(const struct store *s, uint32_t group, struct dun_slice channel,
+                           uint64_t epoch);
 
 /* Reader. What follows @after_seq, in ascending order, each message with a reference for the
  * caller. A message comes next for a cursor if prev_seq <= cursor < seq, so a cursor may lie in a

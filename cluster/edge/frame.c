@@ -170,7 +170,9 @@ struct store_position edge_page_position(const struct edge_frame *page)
                                    .evicted = (page->flags & EDGE_FLAG_EVICTED) != 0,
                                    .partial = (page->flags & EDGE_FLAG_PARTIAL) != 0,
                                    .absent = (page->flags & EDGE_FLAG_ABSENT) != 0,
-                                   .forgotten = (page->flags & EDGE_FLAG_FORGOTTEN) != 0};
+                                   .forgotten = (page->flags & EDGE_FLAG_FORGOTTEN) != 0,
+                                   .continues = (page->flags & EDGE_FLAG_CONTINUES) != 0,
+                                   .complete = (page->flags & EDGE_FLAG_COMPLETE) != 0};
 }
 
 bool edge_read_names(struct dun_slice text, struct voter_names *out)

@@ -125,7 +125,9 @@ enum edge_flag {
     EDGE_FLAG_ABSENT = 1 << 20,
     EDGE_FLAG_FORGOTTEN = 1 << 21,
     EDGE_FLAG_SURVIVORS = 1 << 22, /* in a READ; only MQTT asks for it */
-    EDGE_FLAG_OWED = 1 << 23       /* in a READ */
+    EDGE_FLAG_OWED = 1 << 23,      /* in a READ */
+    EDGE_FLAG_CONTINUES = 1 << 24, /* in a PAGE: offset 0 of the READ's epoch has missed nothing */
+    EDGE_FLAG_COMPLETE = 1 << 25   /* in a PAGE of a tree: the cursor has sent all up to `seq` */
 };
 
 /* A POSITION with this id is for all cursors in the trees of the group `last`: the edge has their

@@ -225,6 +225,16 @@ static uint64_t end_of_page(const struct edge_read *r, const struct edge_log *l)
     return seq < l->pos.seq ? seq : l->pos.seq;
 }
 
+/* An idle cursor has sent everything, unless a resync has yet to reach it. */
+static bool cursor_is_complete(const struct edge_read *r, const struct edge_log *l)
+{
+    const struct edge_session *e = r->reply.job.session;
+    const struct edge_cursor *c = cursor_of_read(r);
+    return c != nullptr && c->in_tree && !c->busy && c->epoch == l->pos.epoch &&
+           dun_list_empty(&e->server->resyncing) &&
+           !edge_stream_is_splitting(&e->stream, EDGE_LANE_LARGE);
+}
+
 static void load_page(struct edge_read *r, const struct edge_log *l)
 {
     uint64_t end = end_of_page(r, l);
@@ -242,6 +252,11 @@ static void load_page(struct edge_read *r, const struct edge_log *l)
                                  .flags = edge_log_flags(l)};
     if (r->range.epoch == l->pos.epoch && r->range.after < l->pos.moved_seq)
         r->end.flags |= EDGE_FLAG_MOVED;
+    if (l->source == nullptr && r->range.epoch != l->pos.epoch &&
+        store_epoch_continues(l->host->store, l->group, l->name, r->range.epoch))
+        r->end.flags |= EDGE_FLAG_CONTINUES;
+    if (r->count == 0 && !r->range.from_source && cursor_is_complete(r, l))
+        r->end.flags |= EDGE_FLAG_COMPLETE;
 }
 
 static void load_list(struct edge_read *r, const struct value_list *list)

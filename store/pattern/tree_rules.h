@@ -39,6 +39,8 @@
     X(EXPIRY_SPARES_NEWER, expiry_deletes_newer, "a late expiry deletes the next value")           \
     /* A subscription to a tree waits until this peer has all that any peer has acknowledged. */   \
     X(ROUND_NEEDS_BARRIER, round_without_barrier, "a round reads a log that may lag")              \
+    /* A reply has the present offset only if the client is owed nothing before it. */             \
+    X(ONLY_IDLE_READERS_MOVE, owed_reader_moves, "a recovery skips what the client has missed")    \
     /* Only "#" contains "#". If a request were matched like a name, a/+ would grant a/#. */       \
     X(ONLY_HASH_CONTAINS_HASH, pattern_matched_as_name, "a grant with + opens #")                  \
     /* The logs of patterns begin anew when commits were skipped, as by a snapshot. */             \

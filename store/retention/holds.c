@@ -10,6 +10,10 @@ enum {
     FIRST_MS = 90 * 1000, /* the first lease is short, because many subscriptions are */
     LATER_MS = 600 * 1000,
     RENEW_MS = 3 * STORE_HOLD_LAP_MS, /* before its end */
+    /* A primary renews a lease this long before its end, when subscribers have had their turn. */
+    LINGER_DUE_MS = RENEW_MS - STORE_HOLD_LAP_MS - 10000,
+    LINGER_MS_MAX = 3600 * 1000,
+    LINGER_SEQ = 1,      /* the seq in a primary's request, whose epoch is 0 */
     END_STEP_MS = 10000, /* leases end together, so that few DROPs have to look for them */
     PER_SLOT_MAX = 1024,
     REQUESTS_BYTES_MAX = 512 << 10, /* of one barrier; the next lap asks for the rest */
@@ -22,6 +26,7 @@ enum {
 struct hold {
     struct store_place place; /* with seq 0, the channel is live or has had no message */
     uint64_t end_ms;
+    uint64_t wanted_ms; /* local: subscribers have asked for the lease until then */
 };
 
 struct store_hold_slot {
@@ -47,6 +52,7 @@ static struct hold *find(const struct store_holds *h, struct store_place_key key
 static void add(struct store_holds *h, uint32_t slot, struct hold hold)
 {
     struct store_hold_slot *s = &h->slots[slot];
+    hold.wanted_ms = hold.end_ms;
     s->at = dun_realloc(s->at, (s->count + 1) * sizeof hold);
     s->at[s->count++] = hold;
     if (h->bytes == 0 || hold.end_ms < h->end_ms) h->end_ms = hold.end_ms;
@@ -72,18 +78,41 @@ struct store_place store_place_take(struct store_group *g, struct dun_slice name
     return place;
 }
 
+static struct store_place park(struct store_group *g, struct store_place_key key,
+                               struct store_place place, uint64_t next_epoch)
+{
+    struct store_place forgotten = store_parked_add(&g->parked, key, place, next_epoch);
+    if (forgotten.seq != 0)
+        store_parked_note_forgotten(&g->parked, (struct store_place_key){key.slot, forgotten.tag},
+                                    store_group_epoch_now(g, forgotten.epoch));
+    return forgotten;
+}
+
 struct store_place store_place_add(struct store_group *g, struct dun_slice name,
                                    struct store_place place, uint64_t next_epoch)
 {
     struct store_place_key key = store_place_key(name);
     struct hold *hold = find(&g->holds, key);
-    if (hold == NULL) return store_parked_add(&g->parked, key, place, next_epoch);
+    if (hold == NULL) return park(g, key, place, next_epoch);
     hold->place = place;
     hold->place.tag = key.tag;
     return (struct store_place){0};
 }
 
 /* ---- asking ---- */
+
+static uint64_t bytes_max(const struct store *s)
+{
+    return s->max_memory / STORE_HOLDS_SHARE / s->replicated_count;
+}
+
+static void write_request(struct dun_buf *requests, struct store_place_key key, uint64_t epoch,
+                          uint64_t seq, uint64_t seen_ms)
+{
+    const uint64_t numbers[] = {key.slot, key.tag, epoch, seq, seen_ms};
+    for (size_t i = 0; i < DUN_COUNT(numbers); i++)
+        mp_write_uint(requests, numbers[i]);
+}
 
 bool store_holds_are_needed(const struct store *s, const struct store_group *g)
 {
@@ -111,17 +140,45 @@ uint64_t store_holds_ask(const struct store *s, const struct store_group *g,
     const struct hold *hold = find(&g->holds, key);
     struct store_place place = hold != NULL ? hold->place : store_parked_place(&g->parked, key);
     uint64_t epoch = store_group_epoch_now(g, c != NULL ? c->epoch : place.epoch);
-    bool wanted = hold != NULL
-                      ? hold->end_ms < g->holds.now_ms + RENEW_MS
-                      : g->holds.bytes < s->max_memory / STORE_HOLDS_SHARE / s->replicated_count;
+    bool wanted =
+        hold != NULL ? hold->wanted_ms < g->holds.now_ms + RENEW_MS : g->holds.bytes < bytes_max(s);
     if (!RULE_IF(CHANNEL_IS_HELD, wanted) || requests->len >= REQUESTS_BYTES_MAX) return epoch;
-    bool at_risk = c == NULL && hold == NULL;
-    mp_write_uint(requests, key.slot);
-    mp_write_uint(requests, key.tag);
-    mp_write_uint(requests, at_risk ? epoch : 0);
-    mp_write_uint(requests, at_risk ? place.seq : 0);
-    mp_write_uint(requests, at_risk ? g->clock_ms : 0);
+    if (c == NULL && hold == NULL)
+        write_request(requests, key, epoch, place.seq, g->clock_ms);
+    else
+        write_request(requests, key, 0, 0, 0);
     return epoch;
+}
+
+/* A hold does not know its namespace, so the longest history counts for all. */
+static uint64_t linger_ms(const struct store *s)
+{
+    uint64_t ms = 0;
+    for (const struct store_namespace *ns = s->namespaces; ns < s->namespaces + s->namespace_count;
+         ns++)
+        if (ns->name[0] != '~' && ns->name[0] != '@' && ns->history_ttl_ms > ms)
+            ms = ns->history_ttl_ms;
+    return ms < LINGER_MS_MAX ? ms : LINGER_MS_MAX;
+}
+
+void store_holds_linger(const struct store *s, uint32_t group, uint64_t now_ms,
+                        struct dun_buf *requests)
+{
+    const struct store_holds *h = &s->groups[group].holds;
+    /* Half of the memory for holds stays free for channels with subscribers. */
+    if (!store_holds_have_ended(h, now_ms + LINGER_DUE_MS) || h->bytes > bytes_max(s) / 2 ||
+        !RULE(HOLD_OUTLASTS_READER))
+        return;
+    uint64_t ms = linger_ms(s);
+    for (uint32_t slot = 0; slot < STORE_PARKED_SLOTS && requests->len < REQUESTS_BYTES_MAX; slot++)
+        for (uint32_t i = 0; i < h->slots[slot].count; i++) {
+            const struct hold *hold = &h->slots[slot].at[i];
+            if (hold->end_ms <= now_ms + LINGER_DUE_MS &&
+                hold->end_ms + STORE_HOLD_LAP_MS < hold->wanted_ms + ms &&
+                now_ms < hold->wanted_ms + ms)
+                write_request(requests, (struct store_place_key){slot, hold->place.tag}, 0,
+                              LINGER_SEQ, 0);
+        }
 }
 
 /* ---- operations ---- */
@@ -151,13 +208,16 @@ void store_holds_apply(struct store_group *g, struct dun_slice requests)
         /* Several peers may ask for the same first lease. */
         if (hold != NULL && hold->end_ms <= g->clock_ms + FIRST_MS - END_STEP_MS)
             hold->end_ms = end_after(g, LATER_MS);
+        if (hold != NULL && (epoch != 0 || seq != LINGER_SEQ)) hold->wanted_ms = hold->end_ms;
         if (hold != NULL || h->slots[slot].count == PER_SLOT_MAX) continue;
         struct store_place place = store_parked_take(&g->parked, key);
         if (place.seq == 0 && seen_ms > h->parked_ms && epoch >= g->epoch_floor &&
-            epoch < place.epoch)
+            epoch < place.epoch) {
+            store_parked_note_forgotten(&g->parked, key, place.epoch); /* see (3) of parked.h */
             place = (struct store_place){.epoch = epoch, .seq = seq & STORE_SEQ_MAX};
+        }
         place.tag = tag;
-        add(h, key.slot, (struct hold){place, end_after(g, FIRST_MS)});
+        add(h, key.slot, (struct hold){.place = place, .end_ms = end_after(g, FIRST_MS)});
     }
 }
 
@@ -177,7 +237,7 @@ bool store_holds_expire(struct store_group *g, uint64_t next_epoch)
                 if (hold.end_ms < h->end_ms) h->end_ms = hold.end_ms;
             } else if (hold.place.seq != 0) {
                 struct store_place_key key = {slot, hold.place.tag};
-                forgot |= store_parked_add(&g->parked, key, hold.place, next_epoch).seq != 0;
+                forgot |= park(g, key, hold.place, next_epoch).seq != 0;
             }
         }
         if (kept == s->count) continue;

@@ -1,11 +1,15 @@
 /* store/retention/holds.h: keeps the position of a channel while it has subscribers.
- * Why: when the table of parked positions forgets one, the channels without a position in that slot get
- * another epoch (parked.h). Their subscribers would be told of a gap because of other channels.
- * So once a group may forget positions, each peer asks for a hold on the channels that it serves. The
- * requests are the data of its read barriers. A hold is a lease, so a peer that dies leaves none behind.
+ * Why: when the table of parked positions forgets one, the channels without a position in that slot
+ * get another epoch (parked.h). Their subscribers would be told of a gap because of other channels.
+ * So once a group may forget positions, each peer asks for a hold on the channels that it serves.
+ * The requests are the data of its read barriers. A hold is a lease, so a peer that dies leaves
+ * none behind.
  * (1) Holds are logical state. A held position is in its hold, and not in the table of parked ones.
- * (2) No subscribe waits for its hold. A request carries the position that its peer saw. If that has been
- *     forgotten meanwhile, it is restored, provided that no message can have been forgotten with it. */
+ * (2) No subscribe waits for its hold. A request carries the position that its peer saw. If that
+ *     has been forgotten meanwhile, it is restored, provided that no message can have been
+ *     forgotten with it.
+ * (3) A client may return within history_ttl. So the primary renews a lease for that long after the
+ *     last subscriber has asked for it. */
 #ifndef DUN_STORE_RETENTION_HOLDS_H
 #define DUN_STORE_RETENTION_HOLDS_H
 
@@ -22,6 +26,10 @@ bool store_needs_holds(const struct store *s, uint32_t group);
 /* Reader. Appends a request to @requests if @channel needs a hold, or a longer one. Returns the channel's
  * epoch, or 0 if it is of a kind or in a group that needs no holds. */
 uint64_t store_ask_hold(const struct store *s, uint32_t group, struct dun_slice channel,
+                        struct dun_buf *requests);
+
+/* For a primary. Appends the requests of (3) that are due. */
+void store_holds_linger(const struct store *s, uint32_t group, uint64_t now_ms,
                         struct dun_buf *requests);
 
 /* ---- for the files of store/ ---- */

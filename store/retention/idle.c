@@ -41,9 +41,7 @@ static struct store_horizon horizon_of(const struct store *s, const struct store
     const struct store_namespace *ns = index == STORE_NS_NONE ? &unknown : &s->namespaces[index];
     const struct store_share_use *u = &s->uses[index];
     const struct store_msg *oldest = store_share_oldest(&g->shares[index]);
-    /* A channel is kept for at least as long as its history. */
-    uint64_t idle_ms = store_namespace_meta_ttl_ms(ns), empty = store_empty_bytes(u);
-    if (idle_ms < ns->history_ttl_ms) idle_ms = ns->history_ttl_ms;
+    uint64_t idle_ms = store_namespace_idle_ms(ns), empty = store_empty_bytes(u);
     idle_ms =
         least(idle_ms, empty_ttl_ms(empty, store_counted(s), s->max_memory, s->namespace_count));
     if (ns->max_memory != 0)

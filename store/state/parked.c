@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/rules.h"
 
 #include <sodium.h>
 
@@ -99,6 +100,37 @@ struct store_place store_parked_add(struct store_parked *p, struct store_place_k
     place.tag = k.tag;
     append(p, s, place);
     return forgotten;
+}
+
+static uint64_t filter_bits(uint64_t tag)
+{
+    return UINT64_C(1) << tag % 64 | UINT64_C(1) << tag / 64 % 64 | UINT64_C(1) << tag / 4096 % 64;
+}
+
+void store_parked_note_forgotten(struct store_parked *p, struct store_place_key k, uint64_t epoch)
+{
+    struct store_parked_slot *s = &p->slots[k.slot];
+    if (!RULE(FORGOTTEN_IS_NOTED)) return;
+    if (epoch > s->forgotten_epoch) {
+        s->forgotten_epoch = epoch;
+        s->forgotten_tags = 0;
+    }
+    s->forgotten_tags |= filter_bits(k.tag);
+}
+
+bool store_parked_may_have_forgotten(const struct store_parked *p, struct store_place_key k,
+                                     uint64_t epoch)
+{
+    const struct store_parked_slot *s = &p->slots[k.slot];
+    if (epoch != s->forgotten_epoch) return epoch < s->forgotten_epoch;
+    return (filter_bits(k.tag) & ~s->forgotten_tags) == 0;
+}
+
+void store_parked_load_floor(struct store_parked *p, uint32_t slot, uint64_t floor)
+{
+    /* All forgotten epochs are below the floor. A hold may have taken a channel back from the floor
+     * itself. */
+    p->slots[slot].floor = p->slots[slot].forgotten_epoch = floor;
 }
 
 bool store_parked_load(struct store_parked *p, uint32_t slot, struct store_place place)

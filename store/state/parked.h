@@ -8,6 +8,9 @@
  * (2) A forgotten channel never gets an earlier epoch again: the slot's floor is raised above it.
  *     Channels without a position begin with the floor of their slot. With many slots, forgetting
  *     one channel changes the epoch of few others.
+ * (3) A channel that has no position in some epoch never gets an earlier one, except from a hold.
+ *     So it has lost no message since, unless a position of that epoch or a later one was
+ *     forgotten.
  * A feed uses this type a second time, only as a bounded table of moves (ingest.c). There,
  * `evicted` marks a channel's first message, which is no move. */
 #ifndef DUN_STORE_STATE_PARKED_H
@@ -27,6 +30,9 @@ struct store_place {
 struct store_parked_slot {
     uint64_t floor;         /* first epoch of channels without a position */
     struct store_place *at; /* oldest first */
+    /* Local to this peer: the highest epoch of a forgotten position, and a Bloom filter of the tags
+     * that were forgotten since that last rose. */
+    uint64_t forgotten_epoch, forgotten_tags;
     uint32_t count;
 };
 
@@ -52,6 +58,13 @@ struct store_place store_parked_take(struct store_parked *p, struct store_place_
  * floor is then @next_epoch. Returns the forgotten position; seq 0: there was room. */
 struct store_place store_parked_add(struct store_parked *p, struct store_place_key k,
                                     struct store_place place, uint64_t next_epoch);
+/* Notes for (3) that @k has lost a position in @epoch. */
+void store_parked_note_forgotten(struct store_parked *p, struct store_place_key k, uint64_t epoch);
+/* May @k have lost a position in @epoch, or in a later one? */
+bool store_parked_may_have_forgotten(const struct store_parked *p, struct store_place_key k,
+                                     uint64_t epoch);
+/* Sets the floor of a slot from a snapshot, which does not say what was forgotten. */
+void store_parked_load_floor(struct store_parked *p, uint32_t slot, uint64_t floor);
 /* Adds a position from a snapshot. false: the slot is full or already has this tag. */
 bool store_parked_load(struct store_parked *p, uint32_t slot, struct store_place place);
 

@@ -47,6 +47,8 @@ static const struct sim_schedule stories[] = {
     {"skipped_by_copy", sim_skipped_by_copy},
     {"waiting_beside_churn", sim_waiting_beside_churn},
     {"source_killed", sim_source_killed},
+    {"empty_positions", sim_empty_positions},
+    {"hold_outlasts_client", sim_hold_outlasts_client},
     {"sole_voter_wakes", sim_sole_voter_wakes},
     {"replaced_voters_wake", sim_replaced_voters_wake},
     {"removed_voter_serves", sim_removed_voter_serves},

@@ -27,6 +27,7 @@ static bool holds_range(const struct log_source *s, const struct log_query *q,
 {
     const struct log_range *r = q->range;
     if (q->unopened || pos->epoch == 0 || s->sparse) return false;
+    if (r->epoch != 0 && r->epoch != pos->epoch) return false;
     if (!pos->partial || r->count_max == 0) return true;
     if (!r->newest) return r->after + 1 >= pos->first_seq;
     return (r->last < pos->seq ? r->last : pos->seq) + 1 >= pos->first_seq + r->count_max;
@@ -50,6 +51,7 @@ static bool extend_by_page(const struct log_source *s, const struct log_query *q
      * does not mean that the epoch changed during the fetch. */
     if (voter->epoch == q->epoch && doubts_epoch(s, q, pos)) return true;
     if (voter->epoch != pos->epoch) return false;
+    pos->continues = voter->continues;
     if (!pos->partial) return true;
     if (voter->first_seq < pos->first_seq) pos->first_seq = voter->first_seq;
     pos->evicted = voter->evicted;
@@ -91,7 +93,9 @@ static enum log_verdict cache_locate(const struct log_source *s, const struct lo
         return LOG_FETCH_FIRST;
     }
     if (verdict != LOG_GAP) return verdict;
-    if (judged && q->page == NULL && doubts_epoch(s, q, pos)) return LOG_FETCH_FIRST;
+    bool may_continue = !s->sparse && q->seq == 0 && q->epoch != 0 && q->epoch < pos->epoch;
+    if (judged && q->page == NULL && (doubts_epoch(s, q, pos) || may_continue))
+        return LOG_FETCH_FIRST;
     return out->loss == LOG_TRIMMED && (pos->partial || s->sparse) ? LOG_FETCH_FIRST : LOG_GAP;
 }
 

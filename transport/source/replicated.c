@@ -40,6 +40,8 @@ static enum log_verdict replicated_locate(const struct log_source *s, const stru
 {
     *out = (struct log_span){.pos = store_position(s->store, q->group, q->channel)};
     enum log_verdict verdict = replicated_admit(s, q);
+    out->pos.continues = q->seq == 0 && q->epoch != out->pos.epoch &&
+                         store_epoch_continues(s->store, q->group, q->channel, q->epoch);
     return verdict == LOG_HELD ? log_compare(q, out) : verdict;
 }
 

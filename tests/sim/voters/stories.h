@@ -41,4 +41,8 @@ bool sim_keys_beside_small_voter(bool trace);
 bool sim_skipped_by_copy(bool trace);
 bool sim_waiting_beside_churn(bool trace);
 
+/* positions.c */
+bool sim_empty_positions(bool trace);
+bool sim_hold_outlasts_client(bool trace);
+
 #endif

@@ -124,7 +124,7 @@ static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
     return 1;
 }
 
-/* The channel's first message has come in another log than was guessed; nothing is lost. This may
+/* The channel's first message comes in another epoch than the cursor's; nothing is lost. This may
  * end the subscription. */
 static void follow_move(struct sub *sub, const struct log_span *span)
 {

@@ -62,8 +62,10 @@ static enum subscribe_step tell_gap(struct subscribe *sb, enum hub_gap reason, u
 
 /* ---- (3) the client's position ---- */
 
-/* Nothing is lost. @missed: a message follows the client's position. */
-static enum subscribe_step go_on(struct subscribe *sb, bool missed)
+/* Nothing is lost. @missed: a message follows the client's position. Otherwise none does up to
+ * @clear_to, and the client gets that offset, which is further from the marks of dropped
+ * channels. */
+static enum subscribe_step go_on(struct subscribe *sb, bool missed, uint64_t clear_to)
 {
     struct sub *sub = sb->sub;
     if (missed && !sub->recoverable)
@@ -72,7 +74,10 @@ static enum subscribe_step go_on(struct subscribe *sb, bool missed)
         sub_drop_pager(sub);
         round_set_floor(sub, sb->floor);
     }
-    return begin_after(sb, sb->query.seq);
+    if (clear_to > sb->reply.top) clear_to = sb->reply.top;
+    bool moves = !RULE_IF(ONLY_IDLE_READERS_MOVE, missed) && clear_to > sb->query.seq &&
+                 !sub_is_ordered(sub);
+    return begin_after(sb, moves ? clear_to : sb->query.seq);
 }
 
 static enum subscribe_step after_backfill(struct subscribe *sb)
@@ -81,13 +86,13 @@ static enum subscribe_step after_backfill(struct subscribe *sb)
     DUN_ASSERT(b != NULL && b->after == sb->query.seq);
     if (b->gone > b->after) return tell_gap(sb, b->reason, b->after + 1, b->gone);
     if (!backfill_covers(b, b->after)) return STEP_RETRY;
-    return go_on(sb, b->pager.pages->at < b->pager.pages->count);
+    return go_on(sb, b->pager.pages->at < b->pager.pages->count, b->pager.pages->to);
 }
 
 static enum subscribe_step after_check(struct subscribe *sb, const struct store_position *pos)
 {
     if (pos->epoch != sb->reply.epoch) return STEP_RETRY;
-    if (pos->first_seq <= sb->query.seq + 1) return go_on(sb, true);
+    if (pos->first_seq <= sb->query.seq + 1) return go_on(sb, true, 0);
     return tell_gap(sb, sub_gap_reason(pos), sb->query.seq + 1, pos->first_seq - 1);
 }
 
@@ -146,7 +151,8 @@ static enum subscribe_step after_sync(struct subscribe *sb, const struct log_pag
         return tell_gap(sb, HUB_GAP_EPOCH_CHANGED, 1, st->top);
     if (!q->has_position || q->seq == 0 || q->seq > st->top)
         return tell_gap(sb, HUB_GAP_UNKNOWN_POSITION, 1, st->top);
-    return verdict == LOG_FETCH_FIRST ? begin_walk(sb) : go_on(sb, missed);
+    uint64_t clear_to = page != NULL && page->position.complete ? page->position.seq : span.next;
+    return verdict == LOG_FETCH_FIRST ? begin_walk(sb) : go_on(sb, missed, clear_to);
 }
 
 /* ---- (1) and (2) ---- */

@@ -5,6 +5,7 @@
 #include "store/feed_rules.h"
 #include "transport/hub/conn/flow.h"
 #include "transport/hub/conn/large.h"
+#include "transport/hub/cursor/idle.h"
 #include "transport/hub/cursor/parts.h"
 #include "transport/hub/cursor/shown.h"
 #include "transport/hub/log/expiry.h"
@@ -46,45 +47,6 @@ void sub_wake(struct sub *sub)
     sub->paused = false;
 }
 
-/* An edge's cache does not see a log move past other channels. */
-static bool can_advance(const struct sub *sub)
-{
-    const struct log_source *source = sub->channel->log.source;
-    return source->standalone || source == &sub->owner->hub->sources.trees.log;
-}
-
-static void advance_cursor(struct sub *sub)
-{
-    if (sub->state != CURSOR_LIVE || !can_advance(sub)) return;
-    struct log_query q = sub_query(sub);
-    struct log_span span;
-    bool held = hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span) == LOG_HELD;
-    if (held && span.next > sub->seq) sub_skip_to(sub, sub->epoch, span.next);
-    if (!RULE(IDLE_POSITION_WAITS) && span.pos.epoch == sub->epoch && span.pos.seq > sub->seq)
-        sub_skip_to(sub, sub->epoch, span.pos.seq);
-}
-
-static void advance_parts(struct parts *p)
-{
-    p->advanced_ms = p->whole->owner->hub->now_ms;
-    for (uint32_t i = 0; i < p->count; i++)
-        advance_cursor(p->at[i]);
-}
-
-bool sub_advance_idle(struct session *s)
-{
-    bool any = false;
-    for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
-        if (!can_advance(sub) || !sub->owed.numbers || sub->state == CURSOR_PLACING) continue;
-        any = true;
-        if (sub->extra->parts != NULL)
-            advance_parts(sub->extra->parts);
-        else
-            advance_cursor(sub);
-    }
-    return any;
-}
-
 static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint64_t epoch,
                                const struct hub_encoding *by)
 {
@@ -107,7 +69,7 @@ static void encode_for_parts(struct sub *sub, const struct store_msg *m,
                              const struct hub_encoding *by, struct dun_blob **blob)
 {
     struct parts *p = sub->extra->parts;
-    if (sub->owner->hub->now_ms - p->advanced_ms >= PARTS_ADVANCE_MS) advance_parts(p);
+    if (sub->owner->hub->now_ms - p->advanced_ms >= PARTS_ADVANCE_MS) idle_advance_parts(p);
     if (m->seq != 0) sub->seq = m->seq;
     parts_encode(p, m, by, blob);
 }

@@ -61,6 +61,7 @@ struct sub_terms {
     bool sparse;                  /* its offsets may skip although nothing is lost */
     bool has_parts;               /* only sub_write_position() can tell its epoch; see parts.h */
     bool has_encoding;            /* of its own; see sub_set_delivery() */
+    bool has_offset;              /* its last message has told the client the cursor's position */
     struct dun_slice data;        /* until sub_drop_data() */
 };
 
@@ -133,6 +134,11 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m);
 /* Moves the cursors of @s that have all messages of a sparse log to where that was read.
  * false: it has no cursor in such a log whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
+/* The same for one cursor. Returns false if this peer cannot know how far that is. */
+bool sub_advance(struct sub *sub);
+/* A tree may drop the channels that lie after an offset, once that is so old. Returns 0 unless @sub
+ * is live in a tree, and its client can recover. */
+uint64_t sub_offset_lifetime_ms(const struct sub *sub);
 /* The protocol's may_send() has refused a message, and may take it now. */
 void sub_wake(struct sub *sub);
 

@@ -36,6 +36,7 @@ struct sub_terms sub_terms(const struct sub *sub)
                               .gets_gaps = sub->owed.gaps,
                               .sparse = !sub->owed.dense || skips,
                               .has_parts = sub->channel->has_parts,
+                              .has_offset = sub->based,
                               .has_encoding = sub->extra->encoding != NULL,
                               .data = dun_blob_text(sub->extra->data)};
 }

@@ -237,6 +237,10 @@ static struct log_range next_range(const struct reading *r, uint32_t count_max)
         range.current = !r->log.source->fed;
         if (q->has_since && q->reverse) range.last = q->since_seq - 1;
         if (q->has_since && !q->reverse) range.after = q->since_seq;
+        /* The source then says whether that epoch goes on in the channel's present one. */
+        if (q->has_since && q->since_seq == 0 && !r->log.source->sparse &&
+            !sub_epoch_parse(q->since_epoch, &range.epoch))
+            range.epoch = 0;
     }
     return range;
 }
@@ -257,6 +261,7 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
     else if (!q->has_since || q->since_epoch.len == 0 || sub_epoch_parse(q->since_epoch, &epoch))
         *e = DUN_OK;
     if (*e != DUN_OK) return LOG_RETRY;
+    if (pos->continues) epoch = pos->epoch;
     /* Other peers may have read more of a feed, so even a sync cannot rule out a later position. */
     bool unknown = epoch != pos->epoch ? !synced : ahead(q, pos) && (r->log.source->fed || !synced);
     if (verdict == LOG_SYNC_FIRST || unknown) return LOG_SYNC_FIRST;
@@ -483,10 +488,12 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
 {
     struct reading *r = DUN_CONTAINER(w, struct reading, waiter);
     dun_err e = ok && r->s->phase == SESSION_OPEN ? DUN_OK : DUN_E_STALE;
-    if (e == DUN_OK && !r->started &&
+    bool is_first = !r->started;
+    if (e == DUN_OK && is_first &&
         begin_reading(r, LOG_HELD, &page->position, true, &e) == LOG_SYNC_FIRST)
         e = DUN_E_STALE;
-    if (e == DUN_OK && take_page(r, page)) {
+    /* A page for an earlier epoch has no messages. */
+    if (e == DUN_OK && (page->position.continues && is_first ? r->left > 0 : take_page(r, page))) {
         r->got.more = r->bytes >= bytes_max_of(&r->q); /* a full reply needs no further fetch */
         if (!r->got.more) e = fetch_page(r);
         if (!r->got.more && e == DUN_OK) return;
@@ -507,6 +514,7 @@ static enum log_verdict read_memory(struct reading *r, bool synced, dun_err *e)
     all.count_max = r->q.limit < 0 ? UINT32_MAX : (uint32_t)r->q.limit;
     struct log_query q = {.channel = r->q.channel,
                           .group = r->log.group,
+                          .epoch = all.epoch,
                           .trust = synced ? LOG_SYNCED : LOG_UNSYNCED,
                           .needs_current = true,
                           .unopened = c == NULL || c->opening,

@@ -363,6 +363,7 @@ struct hub_channel {
     bool has_rounds : 1; /* it is in a tree or is a part; see round.h */
     /* The id of its open, without the worker; 0 if there was none. */
     uint64_t open_id : CACHE_ID_BITS;
+    uint16_t asked_period;  /* in which an edge last asked how far its tree is; see idle.c */
     struct store_msg *last; /* delivered last, where messages may be told as changes */
     char name[];
 };

@@ -6,6 +6,7 @@
 #include "transport/codec/centrifuge/cmd_split.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_cmd.h"
+#include "transport/protocol/centrifuge/centrifuge_offsets.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/http.h"
@@ -317,6 +318,8 @@ static void timer(struct session *s)
         if (c->awaits_pong || proto_http_heartbeat(s)) ping(s);
         c->ping_at_s = (uint32_t)(now_s + h->options->ping_s);
         c->pinged_intervals = count_intervals(s);
+        if (c->awaits_pong) centrifuge_offsets_renew(s);
+        if (s->phase != SESSION_OPEN) return;
     } else if (ping_extra_due(s, &c->who, c->pings.interval_s)) {
         centrifuge_conn_push(s, &(struct cmd_push){.type = CMD_PUSH_PING, .light = c->pings.light});
         if (!c->pings.light) flow_pinged(s);

@@ -11,6 +11,7 @@
 #include "transport/codec/payload.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_login.h"
+#include "transport/protocol/centrifuge/centrifuge_offsets.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/explain.h"
@@ -134,6 +135,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     sub_reply_holds(sub, st, count == st->count);
+    centrifuge_offsets_note(sub);
     struct cmd_publication *pubs = convert_publications(s->hub, st->msgs, count);
     for (uint32_t i = 0; i < count; i++) {
         pubs[i].as_text = r.delta;
@@ -258,6 +260,7 @@ static void on_subscribe(struct session *s, const struct cmd *c)
     if ((q->flag & CMD_FLAG_ERROR_UNRECOVERED) != 0) sub_add_tag(sub, CENTRIFUGE_ERROR_UNRECOVERED);
     struct sub_resume r = {
         .recover = q->recover, .epoch = q->epoch, .seq = q->offset, .wants_messages = true};
+    centrifuge_offsets_resume(sub, &r);
     sub_start(sub, &r);
 }
 

@@ -38,7 +38,10 @@ void centrifuge_conn_destroy(struct centrifuge_conn *c)
     dun_blob_unref(x->meta);
     dun_blob_unref(x->acl);
     dun_blob_unref(x->headers);
-    if (x != &no_extra) dun_free(c->own_extra);
+    if (x != &no_extra) {
+        dun_buf_deinit(&c->own_extra->skips);
+        dun_free(c->own_extra);
+    }
     dun_free(c);
 }
 

@@ -23,6 +23,7 @@ struct centrifuge_extra {
     struct centrifuge_joining *joining; /* see centrifuge_subs.h; NULL: connect is answered */
     struct dun_rate command_rate;
     struct centrifuge_parked *parked; /* a chain; see centrifuge_backend.h */
+    struct dun_buf skips;             /* since the last ping; see centrifuge_offsets.c */
 };
 
 struct centrifuge_conn {
@@ -52,13 +53,17 @@ void centrifuge_conn_destroy(struct centrifuge_conn *c);
 struct centrifuge_extra *centrifuge_extra(struct centrifuge_conn *c);
 void centrifuge_conn_trim(struct centrifuge_conn *c); /* frees the extra state, if none is set */
 
-/* The tag of a subscription: the id of its command, and these. */
+/* The tag of a subscription has the id of its command, and these. After the reply, the second in
+ * which the client last got an offset replaces the id (centrifuge_offsets.h). */
 static const uint64_t CENTRIFUGE_RECOVERING = 1ull << 32;
 static const uint64_t CENTRIFUGE_ERROR_UNRECOVERED = 1ull << 33;
 static const uint64_t CENTRIFUGE_BY_SERVER = 1ull << 34; /* also those by the API */
 static const uint64_t CENTRIFUGE_BY_API = 1ull << 35;
 static const uint64_t CENTRIFUGE_BY_TOKEN = 1ull << 36; /* which the client can renew */
-enum { CENTRIFUGE_SIGNER_SHIFT = 56 };                  /* the top byte has access_grant.signer */
+enum { CENTRIFUGE_OFFSET_SHIFT = 37 };
+static const uint64_t CENTRIFUGE_OFFSET =
+    (1ull << 56) - (1ull << 37);       /* the low bits of that offset */
+enum { CENTRIFUGE_SIGNER_SHIFT = 56 }; /* the top byte has access_grant.signer */
 
 static inline struct centrifuge_conn *centrifuge_conn(const struct session *s)
 {

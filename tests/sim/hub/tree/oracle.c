@@ -176,6 +176,19 @@ static bool is_below_mark(const struct scene *s, uint32_t after)
     return false;
 }
 
+/* The seq of the first message in this range that the client is still owed; 0: there is none. */
+static uint32_t first_owed(const struct scene *s, uint32_t after, uint64_t last)
+{
+    const struct era *e = era_of(s);
+    for (uint32_t seq = after + 1; seq <= last; seq++) {
+        const struct message *x = &e->messages[seq];
+        if (!is_wanted(s, x) || s->at->shown[x->channel] == seq) continue;
+        if (!s->at->conflated || x->next == 0) return seq;
+        tally.conflated_skips++;
+    }
+    return 0;
+}
+
 static void check_gap(const struct scene *s, uint32_t era, const struct told_gap *gap)
 {
     const struct cursor *at = s->at;
@@ -207,7 +220,10 @@ void oracle_begin(struct model *m, const struct client *c, struct cursor *at, ui
     require(s, era >= at->asked.era && era <= m->era, "begins in the wrong era", era);
     require(s, seq <= m->eras[era].head, "begins in the future, at", seq);
     if (at->placed && !has_gap) {
-        require(s, at->seq != 0 && era == at->era && seq == at->seq, "silently goes on at", seq);
+        require(
+            s, at->seq != 0 && era == at->era && seq >= at->seq && first_owed(s, at->seq, seq) == 0,
+            "silently goes on at", seq);
+        at->seq = (uint32_t)seq;
         tally.recoveries++;
         return;
     }
@@ -230,19 +246,6 @@ void oracle_begin(struct model *m, const struct client *c, struct cursor *at, ui
 }
 
 /* ---- (1) and (4) ---- */
-
-/* The seq of the first message in this range that the client is still owed; 0: there is none. */
-static uint32_t first_owed(const struct scene *s, uint32_t after, uint64_t last)
-{
-    const struct era *e = era_of(s);
-    for (uint32_t seq = after + 1; seq <= last; seq++) {
-        const struct message *x = &e->messages[seq];
-        if (!is_wanted(s, x) || s->at->shown[x->channel] == seq) continue;
-        if (!s->at->conflated || x->next == 0) return seq;
-        tally.conflated_skips++;
-    }
-    return 0;
-}
 
 /* The round has a message that was published after it began. */
 static void note_in_stretch(const struct scene *s, uint32_t seq)

@@ -1,6 +1,7 @@
 /* Claims of store/retention/holds.h: a channel with subscribers keeps its position. */
 #include "tests/unit/store/fixture.h"
 
+#include "base/prng.h"
 #include "store/internal_channels.h"
 #include "store/retention/holds.h"
 
@@ -103,7 +104,7 @@ static void a_late_request_restores_a_position_unless_a_message_may_be_lost(void
 
 static void holds_keep_to_their_share_of_the_memory(void **state)
 {
-    enum { SHARE = 3200 };
+    enum { SHARE = 4000 };
     struct store *s = forgetful_store();
     char name[24];
     (void)state;
@@ -116,11 +117,70 @@ static void holds_keep_to_their_share_of_the_memory(void **state)
     store_destroy(s);
 }
 
+enum { RIVALS = 14, READINGS = 40 }; /* channels that share one slot; positions that readers keep */
+
+static void name_rivals(char names[RIVALS][24])
+{
+    for (uint32_t i = 0, found = 0; found < RIVALS; i++) {
+        (void)snprintf(names[found], sizeof names[0], "none:r%u", i);
+        found += store_place_key(dun_slice_str(names[found])).slot == 0;
+    }
+}
+
+struct reading {
+    uint32_t channel, published; /* the messages of that channel since */
+    uint64_t epoch;
+};
+
+/* Holds may come late, and so restore an earlier epoch. */
+static void a_position_at_offset_0_continues_only_if_nothing_is_lost(void **state)
+{
+    char names[RIVALS][24];
+    struct reading readings[READINGS] = {};
+    struct dun_buf requests = {};
+    struct dun_prng prng;
+    struct store *s = forgetful_store();
+    uint32_t continued = 0;
+    (void)state;
+    name_rivals(names);
+    dun_prng_seed(&prng, 1);
+    for (uint32_t step = 0; step < 100000; step++) {
+        uint32_t k = (uint32_t)dun_prng_range(&prng, 0, RIVALS - 1);
+        uint64_t action = dun_prng_range(&prng, 0, 999);
+        now_ms += dun_prng_range(&prng, 0, 1) * 2000;
+        if (action < 300) {
+            fx_publish(s, 0, now_ms, names[k], "1");
+            for (struct reading *r = readings; r < readings + READINGS; r++)
+                r->published += r->channel == k;
+        } else if (action < 700) {
+            fx_drop(s, 0, now_ms, names[k]);
+        } else if (action < 740) {
+            grant(s, &requests);
+        } else if (action < 780 && requests.len == 0) {
+            requests = ask(s, names[k]);
+        } else if (action == 999) {
+            struct dun_buf snapshot = fx_snapshot(s, 0);
+            assert_int_equal(fx_restore(s, 0, dun_buf_view(&snapshot)), DUN_OK);
+            dun_buf_deinit(&snapshot);
+        } else if (fx_position(s, 0, names[k]).seq == 0) {
+            readings[step % READINGS] = (struct reading){k, 0, fx_position(s, 0, names[k]).epoch};
+        }
+        const struct reading *r = &readings[dun_prng_range(&prng, 0, READINGS - 1)];
+        if (!store_epoch_continues(s, 0, dun_slice_str(names[r->channel]), r->epoch)) continue;
+        assert_int_equal(fx_position(s, 0, names[r->channel]).seq, r->published);
+        continued++;
+    }
+    assert_true(continued > 1000);
+    dun_buf_deinit(&requests);
+    store_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hold_lasts_while_it_is_renewed_and_survives_a_copy),
         cmocka_unit_test(a_late_request_restores_a_position_unless_a_message_may_be_lost),
+        cmocka_unit_test(a_position_at_offset_0_continues_only_if_nothing_is_lost),
         cmocka_unit_test(holds_keep_to_their_share_of_the_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
