@@ -3,7 +3,7 @@
  * (1) A late CONNECT neither ends a session nor takes it over.
  * (2) A late save changes no window, and removes no delivery that a member has adopted since.
  * (3) A save without room loses no message.
- * (4) A restore leaves no connection and no QoS 2 identifier. */
+ * (4) A new epoch leaves no connection and no QoS 2 identifier. */
 #include "tests/sim/sessions/stories.h"
 
 #include "store/internal_channels.h"
@@ -172,14 +172,20 @@ static void save_without_room(struct scene *s)
     EXPECT(s->w, s->notices[SESSION_SUBSCRIBE].flags == SESSION_OWES_VALUES);
 }
 
-static void restore(struct scene *s)
+/* After a restore, the edge joins a cluster with another id. After the loss of a majority, it stays
+ * the same member, so only the new epoch can end its connections. */
+static void begin_new_epoch(struct scene *s)
 {
     struct world *w = s->w;
     (void)publish(s, (struct store_fence){.conn = CONN(7), .number = 1, .packet_id = 1});
     world_run(w, 1000);
     world_crash(w, "012");
-    for (struct host *h = w->hosts; h < w->hosts + VOTERS; h++)
-        h->restored = h->from_backup = true;
+    for (struct host *h = w->hosts; h < w->hosts + VOTERS; h++) {
+        h->restored = h->from_backup = w->seed % 2 != 0;
+        if (h->restored || h == w->hosts) continue;
+        memory_disk_deinit(&h->disk);
+        h->disk = (struct memory_disk){};
+    }
     world_restart(w, "012");
     EXPECT(w, world_until_ready(w, "0123", 30000));
     world_run(w, 8000);
@@ -214,7 +220,7 @@ void sim_tell_deliveries(struct world *w)
     save_window_late(&s);
     save_slot_late(&s);
     if (!w->failed) save_without_room(&s);
-    if (!w->failed) restore(&s);
+    if (!w->failed) begin_new_epoch(&s);
     w->observe = NULL;
     dun_buf_deinit(&s.window);
 }

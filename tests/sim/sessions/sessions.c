@@ -421,5 +421,5 @@ static void mqtt_sessions(struct world *w)
 
 bool sim_mqtt_sessions(bool trace)
 {
-    return world_tell(sim_tell_deliveries, 1, trace) && world_tell(mqtt_sessions, 8, trace);
+    return world_tell(sim_tell_deliveries, 2, trace) && world_tell(mqtt_sessions, 8, trace);
 }
