@@ -79,7 +79,8 @@ static void found_groups(struct node *n)
 void node_drain(struct node *n)
 {
     struct vsr_shared *shared = &n->groups.shared;
-    if (shared->restored_era != 0) restored_begin(&n->identity, shared->restored_era);
+    struct dun_id restored;
+    if (restored_id_is_due(&n->identity, &restored)) identity_take_id(&n->identity, restored);
     shared->restored_era = 0;
     if (shared->applied_count != 0 || shared->outbox.cut_count != 0) report_applied(n);
     if (shared->founded.members.count != 0) found_groups(n);

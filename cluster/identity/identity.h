@@ -102,8 +102,8 @@ bool confirm_is_unrecorded(const struct cluster_identity *id); /* Any publish wo
 
 bool restored_is_provisional(struct dun_id cluster);
 void restored_load(struct cluster_identity *id); /* Call this once the files have been read. */
-/* This peer has begun @era in group 0, from restored files. */
-void restored_begin(struct cluster_identity *id, uint64_t era);
+/* Returns true if group 0 has just begun a restore's era here, so we must take the id *@out. */
+bool restored_id_is_due(const struct cluster_identity *id, struct dun_id *out);
 /* Returns true if @cluster shares our past, and has a later id. */
 bool restored_is_successor(const struct cluster_identity *id, struct dun_id cluster);
 /* Returns true if we wait with restored files, and the sender of @l holds a successor's history. */

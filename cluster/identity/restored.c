@@ -24,11 +24,10 @@ void restored_load(struct cluster_identity *id)
         id->shared->cluster.hi = PROVISIONAL;
 }
 
-void restored_begin(struct cluster_identity *id, uint64_t era)
+bool restored_id_is_due(const struct cluster_identity *id, struct dun_id *out)
 {
-    struct dun_id cluster = id->shared->cluster;
-    if (RULE_IF(RESTORE_TAKES_ID, !dun_id_is_none(cluster)))
-        identity_take_id(id, (struct dun_id){era, cluster.lo});
+    *out = (struct dun_id){id->shared->restored_era, id->shared->cluster.lo};
+    return RULE_IF(RESTORE_TAKES_ID, out->hi != 0 && !dun_id_is_none(id->shared->cluster));
 }
 
 static bool shares_past(const struct cluster_identity *id, struct dun_id cluster)

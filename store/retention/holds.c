@@ -82,7 +82,7 @@ static struct store_place park(struct store_group *g, struct store_place_key key
                                struct store_place place, uint64_t next_epoch)
 {
     struct store_place forgotten = store_parked_add(&g->parked, key, place, next_epoch);
-    if (forgotten.seq != 0)
+    if (RULE_IF(FORGOTTEN_IS_NOTED, forgotten.seq != 0))
         store_parked_note_forgotten(&g->parked, (struct store_place_key){key.slot, forgotten.tag},
                                     store_group_epoch_now(g, forgotten.epoch));
     return forgotten;

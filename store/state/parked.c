@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/rules.h"
 
 #include <sodium.h>
 
@@ -110,7 +109,6 @@ static uint64_t filter_bits(uint64_t tag)
 void store_parked_note_forgotten(struct store_parked *p, struct store_place_key k, uint64_t epoch)
 {
     struct store_parked_slot *s = &p->slots[k.slot];
-    if (!RULE(FORGOTTEN_IS_NOTED)) return;
     if (epoch > s->forgotten_epoch) {
         s->forgotten_epoch = epoch;
         s->forgotten_tags = 0;
